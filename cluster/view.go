@@ -37,6 +37,8 @@ type View struct {
 	Backup *ViewBackup `json:"backup,omitempty"`
 	// S3 is nil while no master has the section [s3] and there is no store.
 	S3 *ViewS3 `json:"s3,omitempty"`
+	// OutOfReach gives one reason why some stored data of S3 cannot be searched now; "" if all can.
+	OutOfReach string `json:"s3_out_of_reach,omitempty"`
 	// Floating is empty unless a master that is up has master.floating_address.
 	Floating []ViewFloating `json:"floating_addresses,omitempty"`
 	// Survives says in words which loss a cluster on one host survives. It is "" if there are several hosts.

@@ -119,3 +119,10 @@ var adviceForDisks = []string{
 	"start those nodes with all their disks", "bring back those disks",
 	"or use weedd master remove for one", "or use weedd disk replace for one",
 }
+
+// AwaitsReports reports whether a node that runs, or is about to, may have copies that the leader does not know.
+func (v View) AwaitsReports() bool {
+	return slices.ContainsFunc(v.Nodes, ViewNode.Unheard) || slices.ContainsFunc(v.Disks.Members(), func(d HostDisk) bool {
+		return !d.IsFaulty() && !slices.ContainsFunc(v.Nodes, func(n ViewNode) bool { return n.ID == d.Node && n.Alive })
+	})
+}

@@ -286,3 +286,10 @@ func Bytes[T int | int64 | uint64](n T) string {
 	}
 	return fmt.Sprintf("%.1f %ciB", f, units[unit])
 }
+
+// IsUnreadable reports whether a volume that may have files lacks an available copy, or enough shards.
+func (v ViewVolume) IsUnreadable() bool {
+	copies, _ := v.Available()
+	shards, inShards := v.Shards()
+	return copies == 0 && v.Entry.State != volume.StateNew || inShards && !shards.Readable
+}

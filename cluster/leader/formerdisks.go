@@ -21,7 +21,7 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 		return nil
 	}
 	v.Disks = new(*v.Disks) // other views may share it
-	if awaitsReports(v) {
+	if v.AwaitsReports() {
 		v.Disks.Former = nil
 		replaceGivingUp(others, "wait: it is not known yet whether a disk that was replaced or removed has this data")
 		return nil
@@ -41,13 +41,6 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 		}
 	}
 	return problems
-}
-
-// awaitsReports reports whether a node that runs, or is about to, may have copies that the leader does not know.
-func awaitsReports(v *cluster.View) bool {
-	return slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard) || slices.ContainsFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
-		return !d.IsFaulty() && !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == d.Node && n.Alive })
-	})
 }
 
 // replaceGivingUp puts a step in the place of all advice to forget a volume, or to go on with a copy that lacks data.
@@ -146,7 +139,7 @@ func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volu
 	}
 	var shards uint32
 	for _, r := range present {
-		if r.Copy == c.Copy && r.State == volume.CopyHealthy && c.Shards.Data == 0 && !isLed && !e.Unsure {
+		if r.Copy == c.Copy && r.State == volume.CopyHealthy && c.Shards.Data == 0 && !isLed && (!e.Unsure || c.Outdated) {
 			continue // an interrupted rescue has brought it, and has yet to put it into use
 		}
 		isWhole := r.Shards.Data == 0 || r.Whole > 0

@@ -140,7 +140,7 @@ func leavingDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem
 // mayLackData reports whether a disk that is not used could have something that the store lacks.
 func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
 	isLoss := func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError || p.Headline != "" }
-	return v.Summary.NotWhole > 0 || awaitsReports(v) || slices.ContainsFunc(problems, isLoss)
+	return v.Summary.NotWhole > 0 || v.AwaitsReports() || slices.ContainsFunc(problems, isLoss)
 }
 
 // unusedDiskProblem reports a configured path that has no disk of the store.

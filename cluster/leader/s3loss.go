@@ -16,6 +16,9 @@ const (
 	metadataDamaged problemType = "names-damaged"
 )
 
+// surelyUnreadable is what the status says of objects that lack blobs, unless data is out of reach.
+const surelyUnreadable = "cannot be read"
+
 // lostObjectProblems reports objects that lack blobs. It is a warning: no copy of those is left that a
 // restart could put at risk.
 func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
@@ -27,8 +30,8 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	if lost.Objects > 0 {
 		objects = volume.Count(lost.Objects, "object")
 	}
-	p := warnProblem(objectsLost, "%s of S3 cannot be read for lack of %s of data, %s in all; weedd s3 check lists them",
-		objects, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
+	p := warnProblem(objectsLost, "%s of S3 %s for lack of %s of data, %s in all; weedd s3 check lists them",
+		objects, surelyUnreadable, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
 	p = withFirstStep(p, "%s, which repairs them; or upload them again, or delete them; a replica gets them from its source by itself; only after that, accept the loss of the rest", v.Backup.RestoreAdvice("s3:// --repair"))
 	if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return len(n.Aside) > 0 }) {
 		p.First = "a copy that was set aside may have their bytes, so keep it, and see what this status says of it" + cluster.Then + p.First

@@ -128,7 +128,7 @@ func adviseOnTakeover(p cluster.ViewProblem, cat *catalog.Catalog, view placemen
 		why := ifAllLost.Left[slices.IndexFunc(ifAllLost.Left, func(why string) bool { return strings.HasPrefix(why, fmt.Sprintf("volume %d:", s.Report.Volume)) })]
 		p.What += fmt.Sprintf("; %s on node %s cannot be taken over (%s)", s.Path(), s.Node, why)
 		return withFirstStep(p, "bring back the missing disks, if there are any; or move the volume's files out of that directory, and restart weedd there")
-	case len(plan.Waits) > 0 && shown.IsOnlyDisks() && awaitsReports(shown):
+	case len(plan.Waits) > 0 && shown.IsOnlyDisks() && shown.AwaitsReports():
 		p = withFirstStep(p, "wait until all disks have reported their volumes, and see the status again")
 	case len(plan.Waits) > 0 && shown.IsOnlyDisks():
 		p = withFirstStep(p, "bring back the missing disks, and see the status again; go on only if they are permanently lost (%s)", plan.Waits[0])

@@ -121,6 +121,8 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	)
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
 	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted.singleHost)
+	v.OutOfReach = adv.findOutOfReach(troubled)
+	adviseOnOutOfReach(&v)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())
 	for _, i := range counted.repaired {

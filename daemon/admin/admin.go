@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/summary"
 	"weedd/daemon/admintoken"
 	"weedd/daemon/client"
 	"weedd/daemon/internal/failover"
@@ -168,6 +169,12 @@ func (c *Cluster) Get(ctx context.Context, path string, query url.Values, v any)
 		path += "?" + query.Encode()
 	}
 	return c.request(ctx, http.MethodGet, path, nil, v)
+}
+
+// Summary returns the leader's view, with the volumes that q selects.
+func (c *Cluster) Summary(ctx context.Context, q cluster.ViewQuery) (view cluster.View, err error) {
+	err = c.Get(ctx, "/cluster/view", summary.Params(q), &view)
+	return view, err
 }
 
 // Post sends in as JSON to a route, and decodes the response into out. The request must be safe to

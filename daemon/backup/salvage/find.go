@@ -27,6 +27,8 @@ type Source struct {
 	Inventory cluster.Inventory
 	Lists     func(cluster.NodeID) bulk.Lists
 	Metadata  metadata.Store // it is not asked unless Inventory has a store
+
+	OutOfReach string // as in cluster.View
 }
 
 // Volumes returns the volumes of all stores.
@@ -70,6 +72,10 @@ func (s Source) Find(ctx context.Context, searched func()) (Found, error) {
 			return Found{}, err
 		}
 		searched()
+	}
+	if s.OutOfReach != "" && !unread {
+		f.problems = append(f.problems, "some data cannot be searched, because "+s.OutOfReach)
+		unread = true
 	}
 	if err := f.dropNamedSince(ctx); err != nil {
 		return Found{}, err

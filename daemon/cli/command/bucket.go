@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
-	"weedd/cluster/summary"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup"
 	"weedd/daemon/s3/metadata"
@@ -60,8 +59,7 @@ func (f AdminFlags) FindBucket(ctx context.Context, collection string) (Bucket, 
 		return Bucket{}, false
 	}
 	defer c.Close()
-	var view cluster.View
-	err = c.Get(ctx, "/cluster/view", summary.Params(cluster.ViewQuery{Collection: name}), &view)
+	view, err := c.Summary(ctx, cluster.ViewQuery{Collection: name})
 	if err != nil || view.S3 == nil || view.S3.Store == "" || view.Summary == nil {
 		return Bucket{}, false
 	}

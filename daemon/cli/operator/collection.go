@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
-	"weedd/cluster/summary"
 	"weedd/daemon/admin"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/filelist"
@@ -104,10 +103,7 @@ func (o *collectionDeleteOptions) plan(cmd *cobra.Command, c *admin.Cluster, nam
 		return d, fmt.Errorf("there is no collection %q; weedd ls lists the collections", name)
 	}
 	c.Recount(cmd.Context(), volumes)
-	var view struct {
-		Backup *cluster.ViewBackup `json:"backup"`
-	}
-	err = c.Get(cmd.Context(), "/cluster/view", summary.Params(cluster.ViewQuery{}), &view)
+	view, err := c.Summary(cmd.Context(), cluster.ViewQuery{})
 	return collectionDeletion{Collection: filelist.CollectionsOf(volumes)[0], Uncounted: filelist.Uncounted(volumes, inventory.Unheard), Backup: view.Backup}, err
 }
 

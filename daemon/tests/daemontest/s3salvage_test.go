@@ -307,3 +307,16 @@ func TestObjectsAreSalvagedAfterATakeover(t *testing.T) {
 		wantCopies(t, filesBelow(t, dir), map[string]string{"photos/a": "kept"})
 	})
 }
+
+func TestASalvageIsIncompleteBeforeTheTakeover(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newSalvageHost(t, 1)
+		h.c.Expect(warnings.StateLost...)
+		h.s3("PUT", "/photos/a", "kept")
+		h.node().Stop()
+		loseDirs(t, h.node(), "raft", "names", "cluster-id")
+		h.node().Start()
+		h.c.AwaitProblemOfType("unknown-copy")
+		h.salvage(1, "--dry-run", "some data cannot be searched, because the masters have no record of volume 1")
+	})
+}

@@ -112,8 +112,8 @@ func (s Store) Step(ctx context.Context, from Cursor) (Step, error) {
 		return Step{}, fmt.Errorf("list the volumes: %w", err)
 	}
 	if from == (Cursor{Phase: Sweeping}) { // the first step of an operator's sweep is the consent to sweeping
-		if err := s.do(ctx, metadata.Command{ResumeSweep: new(struct{})}); err != nil {
-			return Step{}, fmt.Errorf("record the consent: %w", err)
+		if err := s.consent(ctx); err != nil {
+			return Step{}, err
 		}
 	}
 	w := &walk{store: s, volumes: ids, oneVolume: from.Phase == Foreseeing, step: Step{Volumes: len(ids), Next: &from}}
@@ -131,6 +131,22 @@ func (s Store) Step(ctx context.Context, from Cursor) (Step, error) {
 		}
 	}
 	return w.step, nil
+}
+
+// consent ends the sparing of blobs without a row. It refuses while some are out of reach, because the operator cannot
+// have salvaged their objects, which may have further blobs in any volume (rule N10).
+func (s Store) consent(ctx context.Context) error {
+	why, err := s.Volumes.OutOfReach(ctx)
+	if err != nil {
+		return fmt.Errorf("ask the leading master: %w", err)
+	}
+	if why != "" {
+		return fmt.Errorf("%w: nothing was swept, because %s; mend what weedd status shows, and run weedd s3 salvage before you sweep", volume.ErrBadRequest, why)
+	}
+	if err := s.do(ctx, metadata.Command{ResumeSweep: new(struct{})}); err != nil {
+		return fmt.Errorf("record the consent: %w", err)
+	}
+	return nil
 }
 
 // walk is one step in progress. step.Next is where it is.

@@ -131,6 +131,12 @@ func (c Collection) Damaged(ctx context.Context) (map[volume.FileID]bool, error)
 	return damaged, err
 }
 
+// OutOfReach implements Volumes.
+func (c Collection) OutOfReach(ctx context.Context) (string, error) {
+	view, err := c.Master.Summary(ctx, cluster.ViewQuery{})
+	return view.OutOfReach, err
+}
+
 // Doubt implements Watched. It returns the leading master's token that changes whenever volumes may have lost blobs,
 // and the files, without their cookies, that a copy reports to lack their bytes.
 func (c Collection) Doubt(ctx context.Context) (string, map[volume.FileID]bool, error) {

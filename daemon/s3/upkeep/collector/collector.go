@@ -38,6 +38,8 @@ type Volumes interface {
 	// Damaged returns the files, without their cookies, of which the scrub has found no good bytes. A copy
 	// names only its first few.
 	Damaged(ctx context.Context) (map[volume.FileID]bool, error)
+	// OutOfReach returns cluster.View.OutOfReach.
+	OutOfReach(ctx context.Context) (string, error)
 	// Space describes the disks of the cluster. It is zero while they are not known.
 	Space(ctx context.Context) Space
 	// LacksOpenVolume reports whether there are volumes, and none is open or being created. It asks no

@@ -58,6 +58,8 @@ func (v *fakeVolumes) LacksOpenVolume() (lacks bool) {
 
 func (v *fakeVolumes) Damaged(context.Context) (map[volume.FileID]bool, error) { return v.damaged, nil }
 
+func (v *fakeVolumes) OutOfReach(context.Context) (string, error) { return "", nil }
+
 func (v *fakeVolumes) List(context.Context) (ids []volume.ID, _ error) {
 	v.change(func() { ids = slices.Sorted(maps.Keys(v.files)) })
 	return ids, nil

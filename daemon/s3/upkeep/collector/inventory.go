@@ -24,9 +24,7 @@ type Inventory struct {
 func (c Collection) Inventory(ctx context.Context) (*Inventory, error) {
 	view, err := c.troubled(ctx)
 	for _, v := range view.Volumes {
-		copies, _ := v.Available()
-		shards, inShards := v.Shards()
-		if copies == 0 && v.Entry.State != volume.StateNew || inShards && !shards.Readable {
+		if v.IsUnreadable() {
 			return nil, fmt.Errorf("%w: volume %d cannot be read", volume.ErrUnavailable, v.Entry.Volume)
 		}
 	}

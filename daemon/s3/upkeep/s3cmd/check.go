@@ -33,7 +33,8 @@ background check of checksums has found.
 The masters normally delete blobs that belong to no object within two days. After
 "weedd recover", or if there are unusually many, such blobs may be objects whose metadata
 was lost. The masters then keep them until you give --sweep. Run the check without --sweep
-first. After "weedd recover", lifecycle rules also pause until you give --sweep.
+first. After "weedd recover", lifecycle rules also pause until you give --sweep. A sweep is
+refused while a volume of S3 cannot be searched, since its objects cannot be salvaged then.
 
 --accept-loss records that you accept the loss of the missing blobs, even those of locked
 versions. "weedd status" then reports a healthy cluster again. The affected objects are
@@ -42,8 +43,9 @@ the backups that may contain them.
 
 Run this command on a master's host, or on a host listed in access.admin.
 
-Exit codes: 0 if no blob is missing, apart from accepted losses; 1 if one is missing or a
-volume had to be skipped; 2 if no master could answer or the command line is wrong.`,
+Exit codes: 0 if no blob is missing, apart from accepted losses; 1 if one is missing, a
+volume had to be skipped, or the sweep was refused; 2 if no master could answer or the
+command line is wrong.`,
 		Example: `  weedd s3 check
   weedd s3 check --json
   weedd s3 check --sweep
@@ -73,9 +75,6 @@ func (o *checkOptions) run(cmd *cobra.Command) error {
 	}
 	if err := o.print(cmd, result, result.text(o.sweep)); err != nil {
 		return err
-	}
-	if o.sweep && len(result.Skipped) > 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), "the sweep is allowed for the skipped volumes too: once they can be read, run weedd s3 salvage at once if you need their data that belongs to no object")
 	}
 	switch missing := int(result.Missing.Blobs); {
 	case missing > 0:

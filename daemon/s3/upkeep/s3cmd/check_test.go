@@ -17,7 +17,11 @@ import (
 type oneVolume struct {
 	files []blobpeer.File
 	err   error
+
+	outOfReach string
 }
+
+func (v *oneVolume) OutOfReach(context.Context) (string, error) { return v.outOfReach, nil }
 
 func (v *oneVolume) List(context.Context) ([]volume.ID, error) { return []volume.ID{1}, nil }
 
@@ -84,5 +88,16 @@ func TestCheckSweepsOnlyWithConsent(t *testing.T) {
 		if !strings.Contains(out, step[1]) || !strings.Contains(out, "named 1 100 B") || !strings.Contains(out, "orphans 0 0 B") {
 			t.Errorf("%s: want %q in %q", step[0], step[1], out)
 		}
+	}
+}
+
+func TestNothingIsSweptWhileDataIsOutOfReach(t *testing.T) {
+	v := &oneVolume{files: []blobpeer.File{{Key: 1, Size: 150}, {Key: 2, Size: 150}}, outOfReach: "the masters have no record of volume 2"}
+	m := startChecked(t, v, metadata.Command{Recovered: &metadata.Recovered{Ceiling: 10}})
+	if _, err := m.run("check --sweep"); command.ExitCode(err) != command.ExitProblems || !strings.Contains(err.Error(), v.outOfReach) {
+		t.Errorf("exit code %d: %v", command.ExitCode(err), err)
+	}
+	if out := strings.Join(strings.Fields(m.must("check")), " "); !strings.Contains(out, "spared 1 150 B") {
+		t.Errorf("the blob is no longer spared: %s", out)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"weedd/cluster"
 	"weedd/daemon/admin"
 	"weedd/daemon/backup/salvage"
 	"weedd/daemon/cli/command"
@@ -127,7 +128,11 @@ func (o *salvageOptions) run(cmd *cobra.Command) error {
 
 func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salvageResult, err error) {
 	ctx := cmd.Context()
-	source := salvage.Source{Lists: c.Lists, Metadata: c.S3()}
+	view, err := c.Summary(ctx, cluster.ViewQuery{}) // first, so that the inventory has any volume that comes within reach meanwhile
+	if err != nil {
+		return result, err
+	}
+	source := salvage.Source{Lists: c.Lists, Metadata: c.S3(), OutOfReach: view.OutOfReach}
 	source.Inventory, err = c.Inventory(ctx)
 	switch {
 	case err != nil || o.bucket == "":

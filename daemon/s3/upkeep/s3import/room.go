@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"weedd/cluster"
-	"weedd/cluster/summary"
 	"weedd/daemon/admin"
 	"weedd/volume"
 )
@@ -20,8 +19,8 @@ type Room struct {
 
 // MeasureRoom asks the cluster whether it has room for so many bytes of objects.
 func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, error) {
-	var view cluster.View
-	if err := c.Get(ctx, "/cluster/view", summary.Params(cluster.ViewQuery{}), &view); err != nil {
+	view, err := c.Summary(ctx, cluster.ViewQuery{})
+	if err != nil {
 		return Room{}, err
 	}
 	collection := volume.ReservedCollection(cmp.Or(view.S3, &cluster.ViewS3{}).Store)
