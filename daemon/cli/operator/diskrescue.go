@@ -57,7 +57,7 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 		return err
 	}
 	defer lock.Close()
-	v, err := o.summary(cmd)
+	v, err := o.awaitReports(cmd)
 	if err != nil {
 		return err
 	}
@@ -88,13 +88,14 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 	if err := o.restartDisks(cmd, taken); err != nil {
 		return errors.Join(failures, err)
 	}
-	known := maps.Clone(taken)
+	known, isOutdated := maps.Clone(taken), map[volume.ID]bool{}
 	for _, c := range copies {
+		isOutdated[c.Volume] = c.Outdated && c.Shards.Data == 0
 		if c.Unknown {
 			delete(known, c.Volume)
 		}
 	}
-	failures = errors.Join(failures, o.useRescued(cmd, known))
+	failures = errors.Join(failures, o.useRescued(cmd, known, isOutdated))
 	if unknown := len(taken) - len(known); unknown > 0 {
 		failures = errors.Join(failures, fmt.Errorf("one more step is needed: the masters have no record of %s that the disks have got; "+
 			"run the weedd takeover that weedd status prints, and keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(unknown, "volume"), path))
@@ -103,6 +104,16 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 		return failures
 	}
 	return o.printDisks(cmd, a, fmt.Sprintf("the store has %s back; keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(len(taken), "volume"), path))
+}
+
+// awaitReports returns a view in which the leader can name the needed copies. An interrupted rescue may have just restarted a disk.
+func (o *diskRequester) awaitReports(cmd *cobra.Command) (cluster.View, error) {
+	for until := time.Now().Add(rescueWithin); ; {
+		v, err := o.summary(cmd)
+		if err != nil || !v.AwaitsReports() || time.Now().After(until) || !pace.Sleep(cmd.Context(), statusInterval) {
+			return v, err
+		}
+	}
 }
 
 // copiesToTake returns the needed copies at path, and what their volumes need from other disks, since shards help only together.
@@ -189,7 +200,7 @@ func (o *diskRequester) restartDisks(cmd *cobra.Command, taken map[volume.ID][]c
 }
 
 // useRescued waits until the volumes can be read whose copies the disks have got.
-func (o *diskRequester) useRescued(cmd *cobra.Command, taken map[volume.ID][]cluster.HostDisk) (failures error) {
+func (o *diskRequester) useRescued(cmd *cobra.Command, taken map[volume.ID][]cluster.HostDisk, isOutdated map[volume.ID]bool) (failures error) {
 	ids := slices.Sorted(maps.Keys(taken))
 	if len(ids) > 0 {
 		command.Lines(cmd.ErrOrStderr()).Linef("waiting up to %v until they can be read", rescueWithin)
@@ -198,7 +209,7 @@ func (o *diskRequester) useRescued(cmd *cobra.Command, taken map[volume.ID][]clu
 		failures = nil
 		ids = slices.DeleteFunc(ids, func(id volume.ID) bool {
 			disk := taken[id][0]
-			err := o.continueWith(cmd, id, disk.Node)
+			err := o.continueWith(cmd, id, disk.Node, isOutdated[id])
 			if err != nil {
 				failures = errors.Join(failures, fmt.Errorf("volume %d is on %s now, but cannot be read yet; weedd status says what it needs: %w", id, disk.Path, err))
 			}
@@ -210,9 +221,9 @@ func (o *diskRequester) useRescued(cmd *cobra.Command, taken map[volume.ID][]clu
 	}
 }
 
-// continueWith returns nil if a volume can be read. It promotes the copy on node if the volume has none in sync. Shards, and the copies of a
+// continueWith returns nil if a volume can be read. It promotes the copy on node if the volume has none in sync. Shards, and an up-to-date copy of a
 // volume that waits since a recovery, are taken into use by the leader itself.
-func (o *diskRequester) continueWith(cmd *cobra.Command, id volume.ID, node cluster.NodeID) error {
+func (o *diskRequester) continueWith(cmd *cobra.Command, id volume.ID, node cluster.NodeID, isOutdated bool) error {
 	v, err := o.viewOfVolume(cmd, id)
 	if err != nil {
 		return err
@@ -221,9 +232,9 @@ func (o *diskRequester) continueWith(cmd *cobra.Command, id volume.ID, node clus
 	available, _ := vol.Available()
 	isUnreported := func(c cluster.ViewCopy) bool { return c.Report == nil && c.State != cluster.CopyAway }
 	switch shards, isCoded := vol.Shards(); {
-	case vol.Entry.Unsure:
+	case vol.Entry.Unsure && !isOutdated:
 		return errors.New("it waits since the masters were recovered")
-	case available == 0:
+	case vol.Entry.Unsure || available == 0:
 		_, err = o.request(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: string(node)}})
 	case isCoded && (!shards.Readable || slices.ContainsFunc(vol.Copies, isUnreported)): // the count takes those on trust
 		err = errors.New("it has too few shards")
