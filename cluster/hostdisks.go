@@ -58,6 +58,7 @@ type HostDisk struct {
 	Replaces   NodeID `json:"replaces,omitempty"`   // the node of the disk whose place it has taken
 	OldClone   bool   `json:"old_clone,omitempty"`  // it has the id of a disk that is out of use, but older contents
 	GivenUp    bool   `json:"given_up,omitempty"`   // weedd recover has given up its master, so its node waits for a leader
+	CanReturn  bool   `json:"can_return,omitempty"` // it was replaced, but still has its vote, and may take its place again
 	RanApart   bool   `json:"ran_apart,omitempty"`  // it has been in use with other masters than the store's present ones
 }
 
@@ -137,12 +138,17 @@ func (h HostDisks) Has(node NodeID) bool {
 // voting masters, and left lists the disks that have such a master and are not faulty.
 func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProblem {
 	p := ViewProblem{Severity: SeverityError, What: fmt.Sprintf("no master leads: %d of the %d disks with the metadata %s in use", len(left), votes, volume.Agree(len(left), "is", "are"))}
+	const tryReplaced = "if a disk that was replaced can be read, mount it at a free path, and see the status again; otherwise "
 	mayReturn := slices.ContainsFunc(h.Faulty(), func(d HostDisk) bool { return d.Master && !d.GivenUp })
 	givenUp := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return d.GivenUp })
+	replaced := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return d.CanReturn })
 	original := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return len(left) > 0 && d.Duplicates == left[0].Path })
 	switch {
 	case len(left) > votes/2 || slices.ContainsFunc(h.Disks, func(d HostDisk) bool { return d.Master && d.State == DiskStarting }):
 		p.What, p.First = "no master leads", "wait a moment for the election; if it does not end, weedd doctor checks the disks"
+	case replaced >= 0:
+		p.First = h.Disks[replaced].Path + " was replaced, but has the metadata; put it back, or unmount it to go on without it"
+		p.Command = "weedd disk replace --undo " + volume.ShellQuote(h.Disks[replaced].Path)
 	case len(left) > 0 && left[0].OldClone && original >= 0:
 		p.First = fmt.Sprintf("%s is an old clone, so put its original into use: stop weedd, unmount the clone, start weedd with the disk at %s, and see the status again",
 			left[0].Path, h.Disks[original].Path)
@@ -150,18 +156,15 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 		p.First = "bring back one of the others, and nothing else is needed; only if they are permanently lost, stop weedd (see weedd recover --help)"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
 	case len(left) > 0:
-		p.First = "stop weedd (see weedd recover --help); waiting does not help, because a new disk gets its vote only from a leader"
+		p.First = tryReplaced + "stop weedd (see weedd recover --help); waiting does not help, because a new disk gets its vote only from a leader"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
 	case givenUp >= 0:
 		p.First = "bring back the disk with which weedd recover has continued; only if it is permanently lost, stop weedd, and go back to the metadata from before that recovery"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(h.Disks[givenUp].Path)
 	case mayReturn:
 		p.First = "bring them back, and nothing else is needed; only if all are permanently lost, mount blank disks in their places, and run weedd disk replace --force for each"
-	case slices.ContainsFunc(h.Disks, func(d HostDisk) bool { return d.State == DiskReplaced }):
-		p.First = "a disk that was replaced may have the metadata; to go back to it, stop weedd, unmount the new disks at " + h.listMasters() +
-			", delete the file weedd-node/label on each disk that holds only data, start weedd, and see the status again; to go on without it, unmount it"
 	default:
-		p.First, p.Command = "make sure that you want to go on without the buckets and objects of S3, which only a backup has now", "weedd takeover --without "+h.listMasters()
+		p.First, p.Command = tryReplaced+"make sure that you want to go on without the buckets and objects of S3, which only a backup has now", "weedd takeover --without "+h.listMasters()
 	}
 	if p.Command != "" && len(left) > 0 && left[0].OldClone {
 		p.First = left[0].Path + " is an old clone, and lacks the latest metadata; if its original can be read, mount that at a free path, and see the status again" + Then + p.First

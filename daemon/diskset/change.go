@@ -31,7 +31,7 @@ func CheckNewStore(host config.Config, sights []Sight) (causes []string) {
 // A Change is what an operator asks of the roster.
 type Change struct {
 	Kind  ChangeKind `json:"kind"`
-	New   string     `json:"new,omitempty"` // the path of a blank disk
+	New   string     `json:"new,omitempty"` // the path of a blank disk, or of the one that returns
 	Old   string     `json:"old,omitempty"` // the path, name or node of a member; Replace finds a faulty one without it
 	Force bool       `json:"force,omitempty"`
 }
@@ -44,12 +44,14 @@ const (
 	Add     ChangeKind = "add"
 	Replace ChangeKind = "replace"
 	Remove  ChangeKind = "remove"
+	Return  ChangeKind = "return" // undoes a Replace
 )
 
 // A Plan is a Change that is allowed.
 type Plan struct {
 	Kind  ChangeKind
 	Blank Sight            // to be claimed before Apply
+	Back  Sight            // the disk that returns
 	Old   cluster.HostDisk // the member that goes
 	Heir  volume.NodeID    // gets the master of a member that is removed
 }
@@ -59,6 +61,10 @@ func (c Change) Plan(host cluster.HostDisks, sights []Sight) (p Plan, err error)
 	p.Kind = c.Kind
 	if host.Set == "" && host.Converting != "" {
 		return p, ErrUnconverted
+	}
+	if c.Kind == Return {
+		p.Back, err = findReturning(c.New, host, sights)
+		return p, err
 	}
 	members := slices.DeleteFunc(slices.Clone(host.Disks), func(d cluster.HostDisk) bool { return !d.IsMember() })
 	faulty := slices.DeleteFunc(slices.Clone(members), func(d cluster.HostDisk) bool { return !d.IsFaulty() })
@@ -160,6 +166,8 @@ func (p Plan) Apply(r *Roster) *Roster {
 	switch p.Kind {
 	case Add:
 		return r.With(p.Blank)
+	case Return:
+		return r.returning(p.Back)
 	case Replace:
 		return r.Replacing(p.Old.Node, p.Blank)
 	}

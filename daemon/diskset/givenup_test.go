@@ -35,6 +35,7 @@ func TestARecoveryGivesUpEachOtherMasterThatHasAState(t *testing.T) {
 	}
 	before := NewRoster(sights)
 	before.Disks[3].Master = true
+	before.Undoable = []Member{{Node: "replaced", Name: before.Disks[2].Name, Master: true}}
 	for _, s := range sights {
 		check(WriteLabel(files, s.Path, before))
 		if filepath.Base(s.Path) != "new" {
@@ -52,6 +53,9 @@ func TestARecoveryGivesUpEachOtherMasterThatHasAState(t *testing.T) {
 		if after.Disks[i].MustSetAside(sights[i]) != want {
 			t.Errorf("%s: given up is %t", sights[i].Path, !want)
 		}
+	}
+	if len(after.Undoable) > 0 {
+		t.Error("a master that was replaced before the recovery can return")
 	}
 	state := filepath.Join(NodeDir(working), datadir.RaftDir)
 	check(os.Mkdir(state, 0o700))
@@ -75,7 +79,7 @@ func TestMastersThatHaveRunWithoutTheSurvivorAreKnown(t *testing.T) {
 	}
 	recovered := before.next()
 	recovered.Disks[1].GivenUp, recovered.Disks[2].GivenUp = recovered.Generation, recovered.Generation
-	replaced := recovered.Replacing(member(2, nil).Node, member(5, nil)).Replacing(member(3, nil).Node, member(6, nil))
+	replaced := recovered.Replacing(member(2, nil).Node, member(5, nil)).Replacing(member(3, nil).Node, member(6, nil)).Settled()
 	for name, c := range map[string]struct {
 		label, now *Roster // of disk 2, and of the store
 		want       bool

@@ -37,7 +37,8 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 	}
 	for i, s := range sights {
 		if !slices.Contains(found, &sights[i]) {
-			d := cluster.HostDisk{Path: s.Path, RanApart: r.hasRunApart(&s)}
+			d := cluster.HostDisk{Path: s.Path, CanReturn: r.canReturn(s)}
+			d.RanApart = !d.CanReturn && r.hasRunApart(&s)
 			d.State, d.Why = r.stateOfNonMember(s)
 			if m, _ := r.Member(s.Node); d.State == cluster.DiskDuplicate {
 				d.Duplicates = m.Path

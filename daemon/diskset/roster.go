@@ -22,6 +22,8 @@ type Roster struct {
 	// Stamp rises at each start, when a second disk with a member's id appears, and when a master's disk goes out of use. So a clone
 	// of a disk, made earlier, has a lower one, and so has a disk that was away.
 	Stamp int `json:"stamp,omitempty"`
+	// Undoable has the masters whose disks were replaced since a master has last led; see undo.go.
+	Undoable []Member `json:"undoable,omitempty"`
 
 	OldNode          volume.NodeID `json:"old_node,omitempty"` // while a conversion is under way; see convert.go
 	IsOldNodeStopped bool          `json:"old_node_stopped,omitempty"`
@@ -65,6 +67,9 @@ func (r *Roster) With(s Sight) *Roster {
 func (r *Roster) Replacing(old volume.NodeID, s Sight) *Roster {
 	next := r.next()
 	m := &next.Disks[r.index(old)]
+	if m.Master && !slices.ContainsFunc(r.Undoable, m.hasNameOf) {
+		next.Undoable = append(next.Undoable, *m)
+	}
 	*m = Member{Node: s.Node, Name: m.Name, Slot: r.freeSlot(), Master: m.Master, Path: s.Path, Replaces: old}
 	return next
 }
@@ -104,7 +109,7 @@ func (r *Roster) index(node volume.NodeID) int {
 
 func (r *Roster) clone() *Roster {
 	same := *r
-	same.Disks = slices.Clone(r.Disks)
+	same.Disks, same.Undoable = slices.Clone(r.Disks), slices.Clone(r.Undoable)
 	return &same
 }
 

@@ -46,6 +46,7 @@ func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, 
 	}
 	if roster != nil {
 		s.next = roster.next()
+		s.next.Undoable = nil
 	}
 	var left []string
 	for i, d := range disks { // the members come first, in the roster's order
@@ -53,6 +54,8 @@ func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, 
 			s.Lost = append(s.Lost, d.Replaces)
 		}
 		switch {
+		case d.CanReturn:
+			return s, fmt.Errorf("%s was replaced, but has the metadata, perhaps the newest; start weedd, and run `weedd disk replace --undo %s`; to go on without it, unmount it", d.Path, volume.ShellQuote(d.Path))
 		case !d.Master:
 		case d.State != cluster.DiskWorking:
 			s.Lost = append(s.Lost, d.Node)

@@ -138,7 +138,7 @@ func (s *supervisor) carryOut(ctx context.Context, c diskset.Change, isDryRun bo
 	if err != nil || isDryRun {
 		return plan.Old, err
 	}
-	if c.New != "" {
+	if plan.Blank.Path != "" {
 		claimed, err := s.claim(ctx, plan.Blank)
 		if err != nil {
 			return plan.Old, err

@@ -219,6 +219,9 @@ func (s *supervisor) sights() (sights []diskset.Sight) {
 
 // judge finds the roster and the state of each disk, and logs what has changed.
 func (s *supervisor) judge() {
+	if s.roster != nil && s.hasLeaderOf(s.roster) {
+		s.roster = s.roster.Settled()
+	}
 	roster, disks := diskset.Judge(s.roster, s.sights())
 	if roster == nil && s.oldNode != "" {
 		s.host = diskset.Unconverted(s.oldNode, s.sights())

@@ -89,16 +89,23 @@ equally full.` + diskHelp,
 
 func newDiskReplaceCommand() *cobra.Command {
 	o := diskRequester{change: diskset.Change{Kind: diskset.Replace}}
+	var undo bool
 	cmd := &cobra.Command{
 		Use:   "replace PATH",
 		Short: "Put a blank disk in the place of one that is out of use",
 		Long: `Put the blank disk that is mounted at PATH in the place of one that is dead, missing or
 otherwise out of use. PATH need not be the old disk's mount point. What the old disk had
 is rebuilt in the background. If it ever comes back, weedd leaves it alone; only
-"weedd disk rescue" reads from it.` + diskHelp,
+"weedd disk rescue" reads from it.
+
+If a replaced disk with the metadata comes back, and no master has led since, --undo with
+its path puts it back in its place. "weedd status" says when that is possible.` + diskHelp,
 		Example: `  mount /srv/weedd/disk2 && weedd disk replace /srv/weedd/disk2
   weedd disk replace /srv/weedd/disk5 --old /srv/weedd/disk2`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if undo {
+				return o.putBack(cmd, args[0])
+			}
 			o.change.Old = absoluteIfPath(o.change.Old)
 			a, err := o.take(cmd.Context(), args[0])
 			if err != nil {
@@ -110,6 +117,7 @@ is rebuilt in the background. If it ever comes back, weedd leaves it alone; only
 	o.addFlags(cmd)
 	cmd.Flags().StringVar(&o.change.Old, "old", "", "the `path` of the disk to replace, if several are out of use")
 	cmd.Flags().BoolVar(&o.change.Force, "force", false, "replace it although data may be lost")
+	cmd.Flags().BoolVar(&undo, "undo", false, "put the replaced disk at PATH back in its place")
 	return cmd
 }
 
@@ -193,6 +201,16 @@ func (o *diskRequester) take(ctx context.Context, path string) (a diskset.Answer
 		return a, err
 	}
 	return o.call(ctx, diskset.Request{Change: &o.change})
+}
+
+// putBack lets the replaced disk at path take its place again.
+func (o *diskRequester) putBack(cmd *cobra.Command, path string) error {
+	path = absoluteIfPath(path)
+	a, err := o.call(cmd.Context(), diskset.Request{Change: &diskset.Change{Kind: diskset.Return, New: path}})
+	if err != nil {
+		return err
+	}
+	return o.printDisks(cmd, a, path+" is part of the store again, in place of the disk that had replaced it; weedd status shows what is left to do")
 }
 
 // handToOwner gives a directory of root, as a new file system has it, to the user that runs weedd, if it is one of the

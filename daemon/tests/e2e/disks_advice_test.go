@@ -31,6 +31,8 @@ import (
 var adviceStories = map[string]func(*patient){
 	"a move, and a removal that is interrupted": movedAndRemoved,
 	"two masters are replaced":                  twoMastersReplaced,
+	"a replaced master is the newest":           newestMasterReturns,
+	"an outdated copy follows a recovery":       outdatedCopyAfterRecovery,
 	"given-up masters start first":              givenUpMastersReturn,
 	"a recovered master is lost too":            survivorIsLost,
 	"only lost masters knew a volume":           unknownVolumeReturns,
@@ -232,6 +234,14 @@ func (p *patient) run(line string) string {
 	return out
 }
 
+// fails types a command, which must exit with 1 and say why.
+func (p *patient) fails(line, why string) {
+	p.t.Helper()
+	if code, out := p.typeIn(line); code != 1 || !strings.Contains(out, why) {
+		p.t.Fatalf("%q: exit code %d\n%s", line, code, out)
+	}
+}
+
 // confirm types a command that gives something up. It must ask for --yes first.
 func (p *patient) confirm(line string) (warning string) {
 	p.t.Helper()
@@ -366,8 +376,56 @@ func twoMastersReplaced(p *patient) {
 	p.start()
 	p.told("even one that was replaced or removed", "weedd forget")
 	p.plug(shelves[0], p.disk(9))
-	p.run(p.told("weedd disk rescue").Command)
+	rescue := p.told("weedd disk rescue")
+	p.fails("weedd disk replace --undo "+p.disk(9), "cannot be put back")
+	p.fails(p.told("mend the other problems first", "weedd s3 check --sweep").Command, "nothing was swept")
+	p.run(rescue.Command)
+	p.isWell()
 	p.run(p.told("weedd s3 check --sweep").Command)
+	p.isWell()
+}
+
+func newestMasterReturns(p *patient) {
+	p.begin(3, false)
+	outdated := p.unplug(p.disk(1))
+	p.told("disk " + p.disk(1) + " is missing")
+	p.write(5)
+	shelves := p.loseTogether(p.disk(2), p.disk(3))
+	p.plug(outdated, p.disk(1))
+	p.told("bring back one of the others")
+	p.weedd("disk", "replace", "--force", p.disk(2))
+	p.weedd("disk", "replace", "--force", p.disk(3))
+	recovery := p.told("if a disk that was replaced can be read", "weedd recover")
+	p.plug(shelves[0], p.disk(9))
+	undo := p.told("weedd disk replace --undo")
+	p.fails(recovery.Command, undo.Command)
+	p.run(undo.Command)
+	p.isWell()
+	p.told(p.disk(2), "delete its directory")
+	p.isNotTold("weedd s3 salvage")
+}
+
+func outdatedCopyAfterRecovery(p *patient) {
+	p.begin(3, false)
+	_, holders := p.holders()
+	outdated := p.unplug(holders[0])
+	p.run(p.told("weedd disk replace " + holders[0]).Command)
+	p.awaitWhole()
+	_, lost := p.holders()
+	p.loseTogether(lost...)
+	p.told("bring back one of the others")
+	for _, path := range lost {
+		p.weedd("disk", "replace", "--force", path)
+	}
+	recovery := p.told("waiting does not help")
+	p.stop()
+	p.confirm(recovery.Command)
+	p.start()
+	p.plug(outdated, p.disk(9))
+	rescue := p.told("weedd disk rescue")
+	p.beginRescue()
+	p.confirm(rescue.Command)
+	p.forgetLaterVolumes()
 	p.isWell()
 }
 
@@ -440,9 +498,7 @@ func unknownVolumeReturns(p *patient) {
 	p.plug(shelves[0], p.disk(8))
 	p.plug(shelves[1], p.disk(9))
 	p.told("disk "+p.disk(8)+" has been in use without", "when you unmount the disk")
-	if code, said := p.typeIn(p.told("weedd disk rescue").Command); code != 1 || !strings.Contains(said, "run the weedd takeover that weedd status prints") {
-		p.t.Fatalf("exit code %d\n%s", code, said)
-	}
+	p.fails(p.told("weedd disk rescue").Command, "run the weedd takeover that weedd status prints")
 	p.run(p.told("weedd takeover --without").Command + " --yes")
 	p.isWell()
 	p.run("weedd download " + p.data + "/list " + p.data + "/back && grep -r kept " + p.data + "/back")
@@ -467,18 +523,13 @@ func allMastersLost(p *patient) {
 	for _, path := range masters {
 		p.run("weedd disk replace --force " + path)
 	}
-	p.plug(shelves[0], p.disk(9))
-	p.told("a disk that was replaced may have the metadata", "weedd-node/label")
-	p.isNotTold("weedd takeover")
-	p.stop()
-	shelves[0] = p.unplug(p.disk(9))
-	check(p.t, os.Remove(p.disk(9)))
-	for i, path := range masters {
+	for i, path := range masters[:2] {
 		p.unplug(path)
 		p.plug(shelves[i], path)
+		undo := p.told("weedd disk replace --undo " + path)
+		p.isNotTold("weedd takeover")
+		p.run(undo.Command)
 	}
-	p.run("rm " + p.disk(4) + "/weedd-node/label " + p.disk(5) + "/weedd-node/label")
-	p.start()
 	p.isWell()
 
 	_, out := p.typeIn("echo kept >" + p.data + "/file && weedd upload --manifest " + p.data + "/list " + p.data + "/file")
@@ -518,6 +569,7 @@ func onlyCopyReturns(p *patient) {
 	files := "cd " + p.data + " && find disk8 disk9 -type f -exec cksum {} + | sort"
 	before := p.run(files)
 	p.beginRescue()
+	p.told("is left over and not served")
 	p.told(rescue.Command)
 	p.run(rescue.Command)
 	p.objects.verify()
@@ -539,7 +591,6 @@ func (p *patient) beginRescue() {
 		p.t.Errorf("the copy went to %s, and then to %s", to.Path, again.Path)
 	}
 	must(diskset.Call(p.t.Context(), must(strconv.Atoi(p.ports[0]))(p.t), diskset.Request{Restart: to.Path}))(p.t)
-	p.told("is left over and not served")
 }
 
 func outdatedCopyReturns(p *patient) {
@@ -562,15 +613,20 @@ func outdatedCopyReturns(p *patient) {
 	if said := p.confirm(p.told("weedd disk rescue").Command); !strings.Contains(said, "is outdated: it may lack") || !strings.Contains(said, "objects of S3") {
 		p.t.Errorf("the command has said only: %s", said)
 	}
-	for _, problem := range p.status().Problems { // the later objects may be in a volume that the disk never had
-		if strings.HasPrefix(problem.Command, "weedd forget") {
-			p.confirm(problem.Command)
-		}
-	}
+	p.forgetLaterVolumes()
 	p.told("5 objects of S3 cannot be read")
 	p.objects.stored = p.objects.stored[:early]
 	p.isWell()
 	p.told(first[0], "keep its files")
+}
+
+// forgetLaterVolumes gives up the volumes that a rescued disk never had, if there are any.
+func (p *patient) forgetLaterVolumes() {
+	for _, problem := range p.status().Problems {
+		if strings.HasPrefix(problem.Command, "weedd forget") {
+			p.confirm(problem.Command)
+		}
+	}
 }
 
 func shardsReturn(p *patient) {
