@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
 	"weedd/volume"
 )
 
@@ -76,6 +77,11 @@ func (t *term) deleteVolumesOf(ctx context.Context, name string) (ids []volume.I
 	}
 	if len(ids) == 0 {
 		return nil, fmt.Errorf("%w: collection %s does not exist", volume.ErrNotFound, name)
+	}
+	for _, s := range placement.UnknownCopies(t.topo.View(cat, time.Now())) {
+		if s.Report.Spec.Collection == name { // it would outlast the deletion, and a takeover would bring its files back
+			return nil, fmt.Errorf("%w: nothing was deleted: the masters have no record of volume %d of collection %s; first do what weedd status says of that", volume.ErrBadRequest, s.Report.Volume, name)
+		}
 	}
 	res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &catalog.Delete{Volumes: ids}})
 	t.growQueue.noteDeletion(name) // a proposal that has timed out may still be decided

@@ -1,6 +1,7 @@
 package leader_test
 
 import (
+	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -34,6 +35,20 @@ func TestAGrowthUnderWayDoesNotBringADeletedCollectionBack(t *testing.T) {
 		}
 		if es, err := l.current().Grow(t.Context(), req); len(es) == 0 {
 			t.Errorf("a later request got no volume: %v", err)
+		}
+	})
+}
+
+func TestACollectionIsNotDeletedWithoutItsForgottenVolume(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "a")
+		l.grow(volume.Spec{Collection: "other"})
+		l.inherit("a", 900)
+		if _, err := l.current().DeleteCollection(t.Context(), ""); !errors.Is(err, volume.ErrBadRequest) || l.cat().Deleted(1) {
+			t.Errorf("the deletion ends with %v", err)
+		}
+		if _, err := l.current().DeleteCollection(t.Context(), "other"); err != nil {
+			t.Error(err)
 		}
 	})
 }
