@@ -551,7 +551,10 @@ func TestARepairLeavesTheRoomToCompact(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		d := smallDisks{nodes: 3, disk: scaledDisk, object: 256 << 10, way: byNewID, writers: 1}
-		a := d.start(t, func(_ int, cfg *config.Config) { cfg.Master.RepairAfter = time.Second })
+		a := d.start(t, func(_ int, cfg *config.Config) {
+			cfg.Master.RepairAfter = time.Second
+			cfg.Master.Balance = config.Hours{Off: true} // if the target of a move dies before the source is dropped, that is set aside (rule R14)
+		})
 		a.write(func(_, i int) (int, bool) { return i, i < d.half()*14/10 })
 		a.c.Nodes[2].Kill()
 		time.Sleep(30 * time.Second)
