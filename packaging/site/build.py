@@ -107,7 +107,8 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as temporary:
         docs, config = Path(temporary, "docs"), Path(temporary, "mkdocs.yml")
         for page in subprocess.check_output(list_pages, cwd=ROOT, text=True).splitlines():
-            copy_page(ROOT / page, docs)
+            if (ROOT / page).exists():  # git also lists a page whose removal is not staged
+                copy_page(ROOT / page, docs)
         shutil.copy(HERE / "site.css", docs)
         shutil.copy(HERE / "site.js", docs)
         config.write_text(json.dumps({"INHERIT": str(HERE / "mkdocs.yml"), "nav": navigation()}))
