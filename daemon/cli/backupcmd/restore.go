@@ -66,8 +66,8 @@ Lifecycle rules are restored last, and then delete whatever has expired; --no-li
 leaves them out.
 
 The keys of S3 are restored if you restore all of S3 into a cluster that has no keys, or if
-you give --keys. If the cluster has a key of the same name, that key keeps its secret,
-unless you name it with --replace-key.
+you give --keys. If the cluster has a key of the same name, that key keeps its access
+keys, unless you name it with --replace-key.
 
 If the cluster still has an object, the command reads it and repairs any lost data, even
 if the object is locked. --repair does only that, and brings back nothing that was deleted

@@ -27,8 +27,8 @@ func newCompareCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "compare NAME",
 		Short: "Check that a mirror or replica has all objects of its source bucket",
-		Long: `Compare the mirror or replica NAME with its source bucket: the size, ETag, metadata and
-tags of each object. The command lists the objects that differ, and those that only the
+		Long: `Compare the mirror or replica NAME with its source bucket: the size, ETag, user metadata
+and tags of each object. The command lists the objects that differ, and those that only the
 target has. It does not download objects, but a replica checks that it still stores their
 data. It also works while the target is paused. The exit code is 1 if the target lacks
 something.

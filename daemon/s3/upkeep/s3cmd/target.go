@@ -252,7 +252,7 @@ func definingTarget(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	f.StringSliceVar(&o.buckets, "buckets", nil, "only these `buckets` may send events to the webhook; separated by commas, empty for all")
 	f.StringVar(&o.secretFile, "secret-file", "", "`file` with the secret of a webhook, instead of a new one")
 	f.BoolVar(&o.bearer, "bearer", false, "send a webhook's secret as a bearer token, instead of signing with it")
-	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with the key of a mirror or replica")
+	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with the access key for a mirror or replica")
 	f.BoolVar(&o.deletes, "deletes", false, "also delete objects in a mirror when they are deleted here")
 	f.StringVar(&o.ca, "ca", "", "PEM `file` with the CA certificates that verify the target; empty for those of the masters' hosts")
 	if action == s3admin.Add {
