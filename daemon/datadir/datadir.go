@@ -135,10 +135,24 @@ func (d *Dir) Read(name string) (string, error) {
 
 // Write replaces a small file atomically.
 func (d *Dir) Write(name, text string) error {
+	if d.isExchanged() {
+		return fmt.Errorf("write %s in data directory: another disk is at %s now", name, d.path)
+	}
 	if err := vfs.Replace(d.fs, filepath.Join(d.path, name), []byte(text+"\n")); err != nil {
 		return fmt.Errorf("write %s in data directory: %w", name, err)
 	}
 	return nil
+}
+
+// isExchanged reports whether the path leads to the directory of another node. A node ends a moment after its disk was
+// exchanged, and must not overwrite that node's files meanwhile.
+func (d *Dir) isExchanged() bool {
+	held, err := d.lock.Stat()
+	if err != nil { // d is not locked
+		return false
+	}
+	there, err := os.Stat(filepath.Join(d.path, lockFile))
+	return err == nil && !os.SameFile(held, there)
 }
 
 // ClusterID returns the cluster that the directory belongs to, "" if none yet.
