@@ -133,7 +133,7 @@ func (p *planner) countStuckShards(v View) (stuck int, first string) {
 		if e := vol.Entry; e.Coding == nil || vol.isConverting() || e.State == volume.StateNew || vol.atRest {
 			continue
 		}
-		if why := p.whyShardsStuck(vol); why != "" {
+		if why := p.whyShardsStuck(vol); why != "" && p.canRebuildShards(vol) { // otherwise no further node would help
 			stuck++
 			first = cmp.Or(first, fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why))
 		}

@@ -187,3 +187,9 @@ func (d *draft) canDisplace(h volume.Holder) bool {
 	}
 	return !d.isAlive(h) || d.vol.isBad(h) && !d.shardsNeeded(h)
 }
+
+// canRebuildShards reports whether the available shards of a volume suffice for that.
+func (p *planner) canRebuildShards(vol *Volume) bool {
+	d := p.draftOf(vol)
+	return d.enoughShards(d.availableShards(volume.Holder{}))
+}

@@ -390,6 +390,16 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			w.add("x/r/d")
 			w.want("coded: 2 2 2")
 		},
+		"with too few shards no free host is asked for": func(t *testing.T) {
+			w := coded(t, three...)
+			w.want("coded: 2 2 2")
+			for _, h := range w.entry().InSync[1:] {
+				w.away(h.Node, time.Hour)
+			}
+			if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never); r.Stuck != 0 {
+				w.fail("it says %q", r.WhyStuck)
+			}
+		},
 		"or others take the shards over": func(t *testing.T) {
 			w := coded(t, append(three, "x/r/d", "x/r/e", "x/r/f", "x/r/g")...)
 			w.want("coded: 2 2 2 2 2 2 2")
