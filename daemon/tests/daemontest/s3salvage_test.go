@@ -186,7 +186,7 @@ func TestObjectsAreSalvagedFromTheDisksAlone(t *testing.T) {
 		if err := os.WriteFile(dir+"/photos/deleted", []byte("mine"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		h.salvage(0, "--dir "+dir, "1 copied, 12 present")
+		h.salvage(0, "--dir "+dir, "1 copied, 12 present", "The latest upload of 6 objects has a suffix")
 		inDir["photos/deleted"], inDir["photos/deleted.salvaged-ID"] = "mine", "gone"
 		wantCopies(t, filesBelow(t, dir), inDir)
 	})

@@ -50,9 +50,10 @@ metadata.
 ` + salvageCaveats + `
 
 The latest upload of each object is saved as BUCKET/KEY. Earlier uploads get the suffix
-.salvaged-ID, and so do objects whose key is not a valid name at the destination. An
+.salvaged-ID, and so do objects whose name is taken or invalid at the destination. An
 object that lacks some of its data gets the suffix .incomplete-ID. The command deletes and
-overwrites nothing. If it is interrupted, run it again.
+overwrites nothing. If it is interrupted, run it again. If more disks have come back since
+a salvage, choose a new destination, or an earlier upload may keep the name of the latest.
 
 For encrypted objects, the master must have their encryption keys. They are encrypted
 again in a bucket, but written unencrypted into a directory. If
@@ -264,16 +265,22 @@ func (o *salvageOptions) summarize(r salvageResult) (summary string, failures in
 	for _, p := range r.Problems {
 		fmt.Fprintf(&b, "skipped: %s\n", command.EscapeLine(p))
 	}
-	states, incomplete := map[salvageState]int{}, 0
+	states, incomplete, renamed := map[salvageState]int{}, 0, 0
 	for _, s := range r.Objects {
 		states[s.State]++
 		if s.Incomplete {
 			incomplete++
+		} else if !s.Older && s.To != "" && s.To != s.Name() {
+			renamed++
 		}
 	}
 	fmt.Fprintf(&b, "%s without metadata (%s), %d of them incomplete\n", volume.Count(len(r.Objects), "object"), command.FormatBytes(sizeOfAll(r.Objects)), incomplete)
 	if !o.dryRun && len(r.Objects) > 0 {
 		fmt.Fprintf(&b, "%d copied, %d present already, %d failed\n", states[salvageCopied], states[salvagePresent], states[salvageFailed])
+		if renamed > 0 {
+			fmt.Fprintf(&b, "The latest upload of %s has a suffix, because its name was taken or invalid. "+
+				"An earlier salvage may have put an older upload under that name; if so, salvage into a new place.\n", volume.Count(renamed, "object"))
+		}
 		if o.bucket != "" {
 			fmt.Fprintf(&b, "To let a key read them: weedd s3 key set KEY --read %s\n", o.bucket)
 		}
