@@ -49,7 +49,7 @@ func Call(ctx context.Context, masterPort int, r Request) (a Answer, err error) 
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	_ = json.NewEncoder(conn).Encode(r) // it may fail because another user is refused unread; the answer says so
 	if err := json.NewDecoder(conn).Decode(&a); err != nil {
-		return a, fmt.Errorf("weedd has not answered: %w", err)
+		return a, fmt.Errorf("weedd has not answered: %w", cmp.Or(context.Cause(ctx), err))
 	}
 	a.Owner, err = PeerOf(conn)
 	if err == nil && a.Refusal != "" {

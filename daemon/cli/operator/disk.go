@@ -111,7 +111,7 @@ its path puts it back in its place. "weedd status" says when that is possible.` 
 			if err != nil {
 				return err
 			}
-			return o.printDisks(cmd, a, o.change.New+" has replaced the disk that was at "+a.Old.Path+"; `weedd status --whole --wait 24h` returns when all is rebuilt")
+			return o.printDisks(cmd, a, o.change.New+" has replaced the disk that was at "+a.Old.Path+"; unless weedd status asks for more, `weedd status --whole --wait 24h` returns when all is rebuilt")
 		},
 	}
 	o.addFlags(cmd)
@@ -320,8 +320,12 @@ func (o *requester) removeStoppingMaster(cmd *cobra.Command, node cluster.NodeID
 		if err == nil {
 			return nil
 		}
+		mayBeIt := func(m cluster.ViewMaster) bool { return m.ID == node || m.ID == "" }
+		if v, err := o.summary(cmd); err == nil && !slices.ContainsFunc(v.Masters, mayBeIt) { // a recovery has given it up, or it has never joined
+			return nil
+		}
 		if time.Now().After(until) || !pace.Sleep(cmd.Context(), drainPoll) {
-			return fmt.Errorf("the disk's master still counts; run `weedd master remove %s`: %w", node, err)
+			return fmt.Errorf("the disk's master still counts; run the weedd master remove that weedd status prints: %w", err)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 		copies = copiesToTake(v.Disks.Former, path)
 	}
 	if len(copies) == 0 {
-		return fmt.Errorf("%s is not known to have data that the store can take back; weedd status names each disk that has, once all disks have started and reported. "+
+		return fmt.Errorf("%s is not known to have data that the store can take back, or an earlier rescue has taken it all; weedd status names each disk that is still needed. "+
 			"A volume that was forgotten, or goes on from an outdated copy, is not taken back, but weedd volume export reads its files", path)
 	}
 	var failures error
