@@ -51,6 +51,8 @@ type HostDisk struct {
 	Shares string    `json:"shares,omitempty"` // the path of another disk of the store on the same device
 	Unfit  string    `json:"unfit,omitempty"`  // what keeps a blank disk from being taken at the path, as when nothing is mounted there
 
+	// BlankMaster says that its master runs without raft state, and so has no vote until a leader gives it one.
+	BlankMaster bool `json:"blank_master,omitempty"`
 	// DeviceUnknown says that the kernel does not tell which device it is on, so it may share one unnoticed.
 	DeviceUnknown bool `json:"device_unknown,omitempty"`
 
@@ -124,6 +126,11 @@ func (h *HostDisks) Faulty() []HostDisk {
 	return slices.DeleteFunc(h.Members(), func(d HostDisk) bool { return !d.IsFaulty() })
 }
 
+// MastersWithState returns the disks in use whose masters may have a vote.
+func (h *HostDisks) MastersWithState() []HostDisk {
+	return slices.DeleteFunc(h.Members(), func(d HostDisk) bool { return !d.Master || d.IsFaulty() || d.BlankMaster })
+}
+
 // Has reports whether the node runs on one of the disks.
 func (h HostDisks) Has(node NodeID) bool {
 	for _, d := range h.Disks {
@@ -134,12 +141,16 @@ func (h HostDisks) Has(node NodeID) bool {
 	return node != "" && node == h.Converting
 }
 
+// HowToBeginAnew is the advice for a host that has none of its store's disks.
+const HowToBeginAnew = "only if all are permanently lost, stop weedd, mount only blank disks, start weedd, and restore a backup into the new store"
+
 // ProblemsWithoutLeader says what to do while no master leads, if all masters are on these disks. votes is the number of
 // voting masters, and left lists the disks that have such a master and are not faulty.
 func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProblem {
 	p := ViewProblem{Severity: SeverityError, What: fmt.Sprintf("no master leads: %d of the %d disks with the metadata %s in use", len(left), votes, volume.Agree(len(left), "is", "are"))}
 	const tryReplaced = "if a disk that was replaced can be read, mount it at a free path, and see the status again; otherwise "
 	mayReturn := slices.ContainsFunc(h.Faulty(), func(d HostDisk) bool { return d.Master && !d.GivenUp })
+	hasData := slices.ContainsFunc(h.Members(), func(d HostDisk) bool { return !d.IsFaulty() && (!d.BlankMaster || d.Replaces == "") })
 	givenUp := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return d.GivenUp })
 	replaced := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return d.CanReturn })
 	original := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return len(left) > 0 && d.Duplicates == left[0].Path })
@@ -161,6 +172,8 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 	case givenUp >= 0:
 		p.First = "bring back the disk with which weedd recover has continued; only if it is permanently lost, stop weedd, and go back to the metadata from before that recovery"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(h.Disks[givenUp].Path)
+	case mayReturn && !hasData:
+		p.First = "bring them back, and nothing else is needed; " + HowToBeginAnew
 	case mayReturn:
 		p.First = "bring them back, and nothing else is needed; only if all are permanently lost, mount blank disks in their places, and run weedd disk replace --force for each"
 	default:

@@ -62,6 +62,9 @@ func (d *Daemon) LeadsMetadata() bool {
 	return v != nil && v.Leader == d.dir.Node()
 }
 
+// IsBlankMaster reports whether the node has a master without raft state.
+func (d *Daemon) IsBlankMaster() bool { return d.master != nil && !d.master.HasRaftState() }
+
 // DiskTrouble says why the node does not use its disk, unless that is only full; "" if it does.
 func (d *Daemon) DiskTrouble() string {
 	for _, r := range d.disks() {

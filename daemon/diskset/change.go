@@ -79,7 +79,10 @@ func (c Change) Plan(host cluster.HostDisks, sights []Sight) (p Plan, err error)
 		}
 	}
 	others := slices.DeleteFunc(faulty, func(d cluster.HostDisk) bool { return d.Node == p.Old.Node })
+	knowsCluster := func(s Sight) bool { return s.Node != p.Old.Node && host.Has(s.Node) && s.Trouble == "" && !s.IsNew }
 	switch {
+	case c.Kind == Replace && !slices.ContainsFunc(sights, knowsCluster): // new masters would found an empty cluster, which would pass for the store
+		return p, errors.New("no disk with data of the store is in use, so nothing could be rebuilt; bring one back; " + cluster.HowToBeginAnew)
 	case c.Kind == Add && len(members) >= config.MaxDisks:
 		return p, fmt.Errorf("the host has %d disks, and can have no more", len(members))
 	case c.Kind == Remove && len(members) <= config.MinDisks:

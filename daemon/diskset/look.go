@@ -27,7 +27,8 @@ type Sight struct {
 	IsUsed bool          // it has a label, or a node has run on it
 	Other  string        // describes the files of another store, which keep a blank disk from being taken; "" for none
 
-	SetAside int // the Member.GivenUp that its node has obeyed
+	IsNew    bool // its node belongs to no cluster, since it has yet to meet a leader
+	SetAside int  // the Member.GivenUp that its node has obeyed
 
 	Place Place // Look leaves it to the caller
 }
@@ -93,7 +94,7 @@ func (s *Sight) read(files vfs.FS) error {
 		return err
 	}
 	if s.Roster != nil {
-		s.IsUsed = true
+		s.IsUsed, s.IsNew = true, !hasJoined(files, s.Path)
 		return nil
 	}
 	names, err := files.ReadDir(NodeDir(s.Path))

@@ -76,7 +76,7 @@ func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, 
 	case chosen != "":
 		return s, fmt.Errorf("%s is no working disk with a master; name another, or leave --disk out; a clone counts only while its original is not mounted", chosen)
 	}
-	return s, errors.New("no disk with a master is left; start weedd, replace each lost disk with `weedd disk replace --force PATH`, and run the `weedd takeover` that `weedd status` then prints")
+	return s, errors.New("no disk with a master is left; start weedd, and `weedd status` says how to go on")
 }
 
 // GiveUpOthers notes in the survivor's label that the other masters are given up. The next start copies that to all disks.

@@ -70,28 +70,22 @@ func (m *Role) isFormerDisk(v cluster.View, id cluster.NodeID) bool {
 
 // diskQuorumProblems is quorumProblems for a cluster that is the disks of one host. A disk that was replaced keeps its
 // vote until a leader gives that to the new one.
-func diskQuorumProblems(v cluster.View, members []cluster.Node) []cluster.ViewProblem {
+func diskQuorumProblems(v cluster.View) []cluster.ViewProblem {
 	voters := slices.DeleteFunc(slices.Clone(v.Masters), func(m cluster.ViewMaster) bool { return !m.Voter })
-	left := slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
-		return d.IsFaulty() || !d.Master || !slices.ContainsFunc(voters, func(m cluster.ViewMaster) bool { return m.ID == d.Node })
+	left := slices.DeleteFunc(v.Disks.MastersWithState(), func(d cluster.HostDisk) bool {
+		mayBeOnIt := func(m cluster.ViewMaster) bool { return m.ID == d.Node || m.ID == "" }
+		return !slices.ContainsFunc(voters, mayBeOnIt)
 	})
-	if slices.ContainsFunc(voters, func(m cluster.ViewMaster) bool { return m.ID == "" }) { // a voter without a known id may be any of these
-		left = joinedMasters(v, members)
-	}
 	return v.Disks.ProblemsWithoutLeader(left, len(voters))
 }
 
-// newDiskProblems is diskQuorumProblems for the master of a new disk, which knows no votes. It takes the masters that belong to a cluster for voters.
-func newDiskProblems(v cluster.View, members []cluster.Node) []cluster.ViewProblem {
-	return v.Disks.ProblemsWithoutLeader(joinedMasters(v, members), cluster.MetadataCopies)
+// blankDiskProblems is diskQuorumProblems for a master without raft state, which knows no votes.
+func blankDiskProblems(v cluster.View) []cluster.ViewProblem {
+	return v.Disks.ProblemsWithoutLeader(v.Disks.MastersWithState(), cluster.MetadataCopies)
 }
 
-// joinedMasters returns the disks in use that have a master, except those that are known to belong to no cluster yet.
-func joinedMasters(v cluster.View, members []cluster.Node) []cluster.HostDisk {
-	return slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
-		return d.IsFaulty() || !d.Master || slices.ContainsFunc(members, func(n cluster.Node) bool { return n.ID == d.Node && n.ClusterID == "" })
-	})
-}
+// mayHaveState reports whether a disk has a master that is not known to be blank.
+func mayHaveState(d cluster.HostDisk) bool { return d.Master && !d.BlankMaster || d.CanReturn }
 
 // diskHangs reports whether node is that of a disk of this host which hangs.
 func (m *Role) diskHangs(node cluster.NodeID) bool {

@@ -63,8 +63,8 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	switch lost := m.genesis.Load().Leaderless(); {
 	case m.group.StateError() != nil:
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: "master " + self.MasterHTTP + " has no raft state: " + m.group.StateError().Error()}}
-	case len(lost) > 0 && self.ClusterID == "" && v.IsOnlyDisks():
-		v.Problems = newDiskProblems(v, m.mesh.Members())
+	case len(lost) > 0 && v.IsOnlyDisks() && (self.ClusterID == "" || slices.ContainsFunc(v.Disks.Disks, mayHaveState)):
+		v.Problems = blankDiskProblems(v)
 	case len(lost) > 0:
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, On: hostOf(self.MasterHTTP), Command: "weedd takeover",
 			What:  fmt.Sprintf("no master leads: nodes belong to cluster %s, and this master does not have its state", strings.Join(lost, " and ")),
@@ -72,7 +72,7 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	case !m.group.HasState():
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.Reasons(), "; ")}}
 	case v.IsOnlyDisks():
-		v.Problems = diskQuorumProblems(v, m.mesh.Members())
+		v.Problems = diskQuorumProblems(v)
 	default:
 		v.Problems = quorumProblems(v, self.MasterHTTP, m.mesh.WrongKeyHosts())
 	}

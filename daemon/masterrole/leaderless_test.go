@@ -31,7 +31,6 @@ func TestRecoveryIsAdvisedOnlyWithoutAMajorityOfVotes(t *testing.T) {
 	t.Parallel()
 	const recovery = "weedd recover --disk '/mnt/a b'"
 	voters := []cluster.ViewMaster{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: true}}
-	members := []cluster.Node{{ID: "a", ClusterID: "x"}, {ID: "c", ClusterID: "x"}, {ID: "new"}}
 	for _, c := range []struct {
 		third         cluster.HostDisk
 		says, command string
@@ -39,7 +38,8 @@ func TestRecoveryIsAdvisedOnlyWithoutAMajorityOfVotes(t *testing.T) {
 		{cluster.HostDisk{Node: "c", State: cluster.DiskWorking}, "wait a moment for the election", ""},
 		{cluster.HostDisk{Node: "c", State: cluster.DiskStarting}, "wait a moment for the election", ""},
 		{cluster.HostDisk{Node: "c", State: cluster.DiskDead}, "bring back one", recovery},
-		{cluster.HostDisk{Node: "new", State: cluster.DiskWorking, Replaces: "c"}, "bring back one", recovery},
+		{cluster.HostDisk{Node: "new", State: cluster.DiskWorking, Replaces: "c", BlankMaster: true}, "bring back one", recovery},
+		{cluster.HostDisk{Node: "c", State: cluster.DiskWorking, BlankMaster: true}, "bring back one", recovery},
 	} {
 		c.third.Path, c.third.Master = "/mnt/c", true
 		v := cluster.View{Masters: voters, Disks: &cluster.HostDisks{Disks: []cluster.HostDisk{
@@ -47,7 +47,7 @@ func TestRecoveryIsAdvisedOnlyWithoutAMajorityOfVotes(t *testing.T) {
 			{Path: "/mnt/a b", Node: "a", Master: true, State: cluster.DiskWorking}, {Path: "/mnt/d", Node: "d", State: cluster.DiskDead},
 		}}}
 		withoutIDs := cluster.View{Masters: []cluster.ViewMaster{voters[0], {Voter: true}, {Voter: true}}, Disks: v.Disks}
-		for _, problems := range [][]cluster.ViewProblem{diskQuorumProblems(v, members), diskQuorumProblems(withoutIDs, members), newDiskProblems(v, members)} {
+		for _, problems := range [][]cluster.ViewProblem{diskQuorumProblems(v), diskQuorumProblems(withoutIDs), blankDiskProblems(v)} {
 			if last := problems[len(problems)-1]; problems[0].First != "mount it again" || last.Command != c.command || !strings.Contains(last.First, c.says) {
 				t.Errorf("with %+v: %+v", c.third, problems)
 			}

@@ -60,6 +60,7 @@ type report struct {
 	Failure  string // why its node ends
 
 	LeadsMetadata    bool
+	IsBlankMaster    bool
 	MastersElsewhere []string
 }
 

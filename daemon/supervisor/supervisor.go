@@ -305,8 +305,11 @@ func (s *supervisor) announce(disks []cluster.HostDisk) {
 		if d.State == cluster.DiskWorking {
 			working++
 		}
+		isAnnounced := func(was cluster.HostDisk) bool {
+			return was.Path == d.Path && was.Node == d.Node && was.Master == d.Master && was.State == d.State && was.Why == d.Why
+		}
 		switch {
-		case slices.Contains(s.host.Disks, d) || d.State == cluster.DiskStarting:
+		case slices.ContainsFunc(s.host.Disks, isAnnounced) || d.State == cluster.DiskStarting:
 		case d.State == cluster.DiskWorking:
 			s.log.Info("a disk is in use", "disk", d.Path, "node", d.Node, "master", d.Master)
 		case d.IsMember():

@@ -171,6 +171,7 @@ func (w *worker) setStateOfNode(d *cluster.HostDisk) {
 	case r.Trouble != "":
 		d.State, d.Why = cluster.DiskFailing, r.Trouble
 	case r.Runs && r.Failure == "": // it stays DiskWorking
+		d.BlankMaster = r.IsBlankMaster
 	case r.Failure+r.WriteError != "":
 		d.State, d.Why = cluster.DiskFailing, r.Failure+r.WriteError
 	case w.failure != "":

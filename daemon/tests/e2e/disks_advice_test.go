@@ -25,6 +25,7 @@ import (
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/base/testkit"
+	"weedd/volume/base/vfs"
 )
 
 // adviceStories reach the states of a host with disks, and do what its status says.
@@ -36,6 +37,8 @@ var adviceStories = map[string]func(*patient){
 	"given-up masters start first":              givenUpMastersReturn,
 	"a recovered master is lost too":            survivorIsLost,
 	"only lost masters knew a volume":           unknownVolumeReturns,
+	"all disks are lost":                        allDisksLost,
+	"a given-up master is removed":              givenUpMasterRemoved,
 	"all masters are lost":                      allMastersLost,
 	"a replaced disk has the only copy":         onlyCopyReturns,
 	"a removed disk has an outdated copy":       outdatedCopyReturns,
@@ -463,11 +466,34 @@ func givenUpMastersReturn(p *patient) {
 	p.objects.verify()
 }
 
+func givenUpMasterRemoved(p *patient) {
+	p.recoverFirstDisk()
+	p.start()
+	p.told("disk " + p.disk(2) + " is missing")
+	p.weedd("disk", "replace", "--force", p.disk(2))
+	p.run(commandIn(p.told("do without it", p.disk(3)).First, "weedd disk remove"))
+	p.isWell()
+}
+
+func allDisksLost(p *patient) {
+	p.begin(3, false)
+	p.loseTogether(p.disk(1), p.disk(2))
+	p.told("bring back one of the others")
+	p.weedd("disk", "replace", "--force", p.disk(1))
+	p.unplug(p.disk(3))
+	p.told("mount only blank disks")
+	p.fails("weedd disk replace --force "+p.disk(3), "nothing could be rebuilt")
+	p.loseTogether(p.disk(1))
+	p.awaitWhole()
+}
+
 func survivorIsLost(p *patient) {
 	givenUp := p.recoverFirstDisk()
 	first := p.unplug(p.disk(1))
 	p.plug(givenUp[0], p.disk(2))
 	p.plug(givenUp[1], p.disk(3))
+	mark := must(diskset.Look(vfs.OS{}, first))(p.t).Roster.Disks[1].GivenUp
+	check(p.t, diskset.SetMasterAside(vfs.OS{}, p.disk(2), mark)) // it was about to join the survivor
 	p.start()
 	p.told("disk "+p.disk(3), "has given up its master", "wait until a master leads")
 	recovery := p.told("bring back the disk with which weedd recover has continued")
