@@ -292,11 +292,16 @@ func (x *story) lostQuorum() {
 		}
 	}
 	x.cold = nil
+	x.servesKept(0) // now, since its copies may move to the new hosts
 	x.power("start", []string{dead[0], "weedd4"})
 	x.members([]string{last, dead[0], "weedd4"}, dead[1])
 	x.mustPlay("replace.yml")
 	x.onlyThese()
-	x.servesKept(0)
+	for fid, want := range x.kept {
+		if code, got, err := attempt("GET", "http://"+ports("8080")[0]+"/"+fid, "", nil); err != nil || string(got) != string(want) {
+			x.t.Errorf("%s: %d %.100s %v", fid, code, got, err)
+		}
+	}
 	x.uploadsEverywhere()
 	x.checkObjects()
 	x.keepObjects()
