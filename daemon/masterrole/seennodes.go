@@ -152,7 +152,8 @@ func (s *seenNodes) change(edit func([]seenNode) []seenNode) {
 
 // learn records what gossip shows now.
 func (s *seenNodes) learn(mesh *gossip.Mesh) {
-	s.change(func(nodes []seenNode) []seenNode { return withMembers(nodes, mesh.Members()) })
+	self, _ := mesh.Node(s.dir.Node())
+	s.change(func(nodes []seenNode) []seenNode { return withOwnPredecessor(withMembers(nodes, mesh.Members()), self) })
 }
 
 // withMembers returns the remembered nodes, updated with the members of gossip. It adds newcomers

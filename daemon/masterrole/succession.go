@@ -30,6 +30,22 @@ func noteSuccession(nodes []seenNode, newcomer cluster.Node) {
 	}
 }
 
+// withOwnPredecessor marks the node that this one has succeeded. If a host was wiped within seconds, gossip still shows
+// its old node, and a new master meets that only after itself. Two nodes cannot run at one address, so it is the older one.
+func withOwnPredecessor(nodes []seenNode, self cluster.Node) []seenNode {
+	own := indexOf(nodes, self.ID)
+	if own < 0 || self.Returning {
+		return nodes
+	}
+	nodes[own].Successor = ""
+	for i, n := range nodes {
+		if i != own && n.Internal == self.Internal && (n.Name == "" || n.Name == self.Name) {
+			nodes[i].Successor = self.ID
+		}
+	}
+	return nodes
+}
+
 // predecessor returns the index of the node with a newcomer's name, or else of the one without a name
 // that had its address; -1 for none. If several fit equally well, nobody knows which was wiped.
 func predecessor(nodes []seenNode, newcomer cluster.Node) int {

@@ -100,3 +100,22 @@ func TestASeatKeepsItsNodeWhenThatGivesUpTheRole(t *testing.T) {
 		t.Errorf("the seat belongs to %+v", got)
 	}
 }
+
+func TestAWipedMasterSucceedsTheNodeThatItMeetsAtItsOwnAddress(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		self, met cluster.Node
+		want      volume.NodeID
+	}{
+		"its old node":     {cluster.Node{Internal: "X"}, cluster.Node{Internal: "X"}, "new"},
+		"another address":  {cluster.Node{Internal: "X"}, cluster.Node{Internal: "Y"}, ""},
+		"another name":     {cluster.Node{Internal: "X"}, cluster.Node{Internal: "X", Name: "two"}, ""},
+		"it was not wiped": {cluster.Node{Internal: "X", Returning: true}, cluster.Node{Internal: "X", Returning: true}, ""},
+	} {
+		c.self.ID, c.met.ID = "new", "old"
+		nodes := withOwnPredecessor(withMembers(nil, []cluster.Node{c.self, c.met}), c.self)
+		if nodes[0].Successor != "" || nodes[1].Successor != c.want {
+			t.Errorf("%s: %+v", name, nodes)
+		}
+	}
+}
