@@ -75,7 +75,8 @@ func (m mirrored) differences() (map[mirror.Verdict]string, s3admin.Target, erro
 // await waits until only these differences are left.
 func (m mirrored) await(want map[mirror.Verdict]string) {
 	m.Helper()
-	testkit.AwaitWithin(m, time.Minute, "the mirror has caught up", func() error {
+	const afterKill = time.Minute // no comparison begins that soon after the source was killed (limit 22)
+	testkit.AwaitWithin(m, afterKill+time.Minute, "the mirror has caught up", func() error {
 		got, target, err := m.differences()
 		if err == nil && fmt.Sprintf("%q", got) != fmt.Sprintf("%q", want) {
 			err = fmt.Errorf("the differences are %q, want %q; %+v", got, want, target)
