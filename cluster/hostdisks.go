@@ -142,7 +142,7 @@ func (h HostDisks) Has(node NodeID) bool {
 }
 
 // HowToBeginAnew is the advice for a host that has none of its store's disks.
-const HowToBeginAnew = "only if all are permanently lost, stop weedd, mount only blank disks, start weedd, and restore a backup into the new store"
+const HowToBeginAnew = "only if all are permanently lost, stop weedd, mount only blank disks, remove any other mount point, start weedd, and restore a backup into the new store"
 
 // ProblemsWithoutLeader says what to do while no master leads, if all masters are on these disks. votes is the number of
 // voting masters, and left lists the disks that have such a master and are not faulty.

@@ -249,6 +249,9 @@ func (a *adviser) unsureProblem(w placement.UnsureStatus) cluster.ViewProblem {
 			names = append(names, string(id)) // an address may belong to another node by now
 		}
 		p = withFirstStep(p, "start those nodes with all their disks, and nothing else is needed; only if a missing node or disk is permanently lost, stop weedd on this host (see weedd recover --help)")
+		if a.view.IsOnlyDisks() && !slices.ContainsFunc(w.Without, a.view.Disks.Has) {
+			p = withFirstStep(p, "a disk that was replaced never reports; if it can be read, mount it at a free path, and do any rescue that this status then names%sstop weedd", cluster.Then)
+		}
 		return withCommand(p, a.view.Leader.Address, "weedd recover --without", strings.Join(names, ","))
 	case len(w.Forget) > 0: // no node has a usable copy of these
 		for _, id := range w.Forget[:min(len(w.Forget), maxForgetVolumes)] {

@@ -346,6 +346,12 @@ func TestTheStatusPromisesADiskOnlyWhenThatIsTrue(t *testing.T) {
 		{four, change(func(h *cluster.HostDisks) { h.Disks[1].DeviceUnknown = true }), 0, "perhaps not every dead disk: weedd cannot tell which device /mnt/b"},
 		{four, change(func(h *cluster.HostDisks) { h.AcceptsOneCopy = true }), 0, "not every dead disk: master.require_two_copies"},
 		{four, func(l *lab) { l.grow(volume.Spec{Collection: "single"}) }, 0, "not every dead disk: some data"},
+		{four, func(l *lab) {
+			masters, s := l.view().Masters, wholeS3()
+			s.Members[0].Full = true
+			l.setS3(s)
+			l.setMasters(masters...)
+		}, 0, "not every dead disk: one with the metadata is full"},
 		{four, func(l *lab) { l.setMasters(l.view().Masters[:2]...) }, 0, "not every dead disk yet: a copy of the metadata"},
 		{four, func(l *lab) { l.setDisk("d", cluster.DiskDead) }, 0, "no further disk yet: "},
 		{four, func(l *lab) { l.setDisk("d", cluster.DiskDead) }, 2 * shortWait, "any one further disk, not this host"},

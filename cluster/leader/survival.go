@@ -53,6 +53,8 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 		return "not every further disk: all data has its copies, but the metadata has fewer than three, and the loss of one more would stop the store"
 	case len(voters) < cluster.MetadataCopies || v.S3 != nil && !v.S3.IsWhole():
 		return "not every dead disk yet: a copy of the metadata is not up to date"
+	case v.S3 != nil && slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool { return m.Full }):
+		return "not every dead disk: one with the metadata is full, so the loss of another would stop all uploads"
 	case disks.AcceptsOneCopy:
 		return "not every dead disk: master.require_two_copies is off, so a write may be acknowledged with one copy"
 	case unknown >= 0:
