@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -244,6 +245,9 @@ func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.Host
 			return fmt.Errorf("only the disk that was at %s is known to have all of volume %s; %s", old.Path, vol.Entry.Volume, otherwise)
 		}
 		_, _, isHolder := vol.Entry.Holder(old.Node)
+		if copies, _ := vol.Available(); copies == 0 && volume.HasNode(inSync, old.Node) && len(v.Disks.Faulty()) > 1 {
+			return fmt.Errorf("the disk that was at %s has volume %s, and no disk in use has all of it; %s", old.Path, vol.Entry.Volume, otherwise)
+		}
 		if shards, isCoded := vol.Shards(); isCoded && isHolder && !shards.Readable {
 			return fmt.Errorf("volume %s has too few shards without the disk that was at %s; %s", vol.Entry.Volume, old.Path, otherwise)
 		}
@@ -260,7 +264,11 @@ func isReplaced(v cluster.View, id cluster.NodeID) bool {
 func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	ctx := cmd.Context()
 	a, err := o.call(ctx, diskset.Request{Change: &o.change, DryRun: true})
-	if err == nil && a.Old.IsFaulty() && !o.change.Force { // its drain would wait for ever
+	isNamed := func(d cluster.HostDisk) bool { return d.Path == o.change.Old }
+	if err != nil && a.Set != "" && filepath.IsAbs(o.change.Old) && !slices.ContainsFunc(a.Members(), isNamed) {
+		return o.resumeRemoval(cmd, a, err)
+	}
+	if err == nil && a.Old.IsFaulty() { // its drain would wait for ever
 		err = o.checkOthersHaveAll(ctx, a.Old, "replace it with weedd disk replace --force")
 	}
 	if err != nil {
@@ -285,10 +293,36 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	if err := o.removeStoppingMaster(cmd, a.Old.Node); err != nil {
 		return a, err
 	}
+	return o.awaitHeir(cmd, a)
+}
+
+// resumeRemoval ends a removal that was interrupted after the disk had left the roster. It returns refusal if nothing shows one.
+func (o *diskRequester) resumeRemoval(cmd *cobra.Command, a diskset.Answer, refusal error) (diskset.Answer, error) {
+	v, err := o.summary(cmd)
+	if err != nil {
+		return a, refusal
+	}
+	a.Old.Path = o.change.Old
+	wasRemoved := slices.ContainsFunc(a.Disks, func(d cluster.HostDisk) bool { return d.Path == a.Old.Path && d.State == cluster.DiskReplaced })
+	for _, m := range v.Masters {
+		isDrained := slices.ContainsFunc(v.Drains, func(d cluster.ViewDrain) bool { return d.Node == m.ID })
+		isSurplus := slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return p.Command == "weedd master remove "+m.RaftID })
+		if isSurplus || v.IsOnlyDisks() && isDrained && !a.Has(m.ID) { // the latter is still stopping
+			wasRemoved, err = true, errors.Join(err, o.removeStoppingMaster(cmd, cmp.Or(m.ID, cluster.NodeID(m.RaftID))))
+		}
+	}
+	if err != nil || !wasRemoved {
+		return a, cmp.Or(err, refusal)
+	}
+	return o.awaitHeir(cmd, a)
+}
+
+// awaitHeir waits until the masters of all working disks vote, and returns a with the disks as they are then.
+func (o *diskRequester) awaitHeir(cmd *cobra.Command, a diskset.Answer) (diskset.Answer, error) {
 	if _, err := o.awaitMasters(cmd, cluster.HostDisks{Disks: slices.DeleteFunc(a.Members(), cluster.HostDisk.IsFaulty)}); err != nil {
 		return a, err
 	}
-	now, err := o.call(ctx, diskset.Request{})
+	now, err := o.call(cmd.Context(), diskset.Request{})
 	now.Old = a.Old
 	return now, err
 }

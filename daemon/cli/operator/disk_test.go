@@ -113,7 +113,7 @@ func TestARemovalSaysWhatItsDrainWaitsFor(t *testing.T) {
 	stuck := moving
 	stuck.Stuck, stuck.Why = 1, "volume 7: no copy in sync can be reached"
 	var views []cluster.View
-	for _, d := range []cluster.ViewDrain{moving, stuck, stuck} {
+	for _, d := range []cluster.ViewDrain{moving, moving, stuck, stuck} { // the first view shows that no volume needs the disk
 		views = append(views, cluster.View{Drains: []cluster.ViewDrain{d}})
 	}
 	m, _ := startWithDeadDisk(t, append(views, drainedView(0))...)
@@ -127,7 +127,7 @@ func TestARemovalWaitsForTheRebuildUnlessThatNeedsTheOperator(t *testing.T) {
 	t.Parallel()
 	stuck := cluster.ViewProblem{Type: "repair-stuck", Severity: cluster.SeverityWarn}
 	for _, last := range []cluster.View{drainedView(0), drainedView(1, stuck)} {
-		m, _ := startWithDeadDisk(t, drainedView(2), drainedView(2), last) // the first view ends the drain
+		m, _ := startWithDeadDisk(t, drainedView(2), drainedView(2), drainedView(2), last) // the second view ends the drain
 		out, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "--force", "/a")
 		if err != nil || !strings.Contains(said, "waiting until all volumes are rebuilt") || strings.Contains(out, "some volumes lack copies") != (last.Summary.NotWhole > 0) {
 			t.Errorf("with %+v in the end, it prints %q and %q, %v", last.Problems, out, said, err)

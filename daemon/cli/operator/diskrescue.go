@@ -98,12 +98,12 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 	failures = errors.Join(failures, o.useRescued(cmd, known, isOutdated))
 	if unknown := len(taken) - len(known); unknown > 0 {
 		failures = errors.Join(failures, fmt.Errorf("one more step is needed: the masters have no record of %s that the disks have got; "+
-			"run the weedd takeover that weedd status prints, and keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(unknown, "volume"), path))
+			"run the weedd takeover that weedd status prints, and keep %s until weedd status says that you may unmount it", volume.Count(unknown, "volume"), path))
 	}
 	if failures != nil {
 		return failures
 	}
-	return o.printDisks(cmd, a, fmt.Sprintf("the store has %s back; keep %s until `weedd status --whole --wait 24h` has returned", volume.Count(len(taken), "volume"), path))
+	return o.printDisks(cmd, a, fmt.Sprintf("the store has %s back; keep %s until weedd status says that you may unmount it", volume.Count(len(taken), "volume"), path))
 }
 
 // awaitReports returns a view in which the leader can name the needed copies. An interrupted rescue may have just restarted a disk.

@@ -37,6 +37,7 @@ var adviceStories = map[string]func(*patient){
 	"given-up masters start first":              givenUpMastersReturn,
 	"a recovered master is lost too":            survivorIsLost,
 	"only lost masters knew a volume":           unknownVolumeReturns,
+	"a disk is replaced after a recovery":       replacedAfterRecovery,
 	"all disks are lost":                        allDisksLost,
 	"a given-up master is removed":              givenUpMasterRemoved,
 	"all masters are lost":                      allMastersLost,
@@ -341,8 +342,11 @@ func movedAndRemoved(p *patient) {
 	p.run(commandIn(p.told("finish its removal").First, "weedd drain --undo"))
 	testkit.AwaitTrue(p.t, "the drain has ended", func() bool { return len(p.status().Drains) == 0 })
 	p.isNotTold("finish its removal")
-	p.weedd("drain", p.disk(1))
-	p.run(p.told("finish its removal").Command)
+	p.weedd("drain", "--wait", p.disk(1))
+	removal := p.told("finish its removal")
+	offTheRoster := diskset.Request{Change: &diskset.Change{Kind: diskset.Remove, Old: p.disk(1)}} // it is interrupted again, before it has ended the vote
+	must(diskset.Call(p.t.Context(), must(strconv.Atoi(p.ports[0]))(p.t), offTheRoster))(p.t)
+	p.run(removal.Command)
 	p.isWell()
 	p.weedd("drain", p.disk(2))
 	p.run(p.told("is drained", "weedd drain --undo").Command)
@@ -475,6 +479,25 @@ func givenUpMasterRemoved(p *patient) {
 	p.isWell()
 }
 
+func replacedAfterRecovery(p *patient) {
+	p.begin(5, true)
+	lost := []string{p.disk(2), p.disk(3), p.disk(4)}
+	p.loseTogether(lost...)
+	recovery := p.told("bring back one of the others", "weedd recover --disk")
+	p.stop()
+	p.confirm(recovery.Command)
+	p.start()
+	p.told("bring back those disks", "weedd recover --without")
+	for _, path := range lost {
+		p.weedd("disk", "replace", "--force", path)
+	}
+	recovery = p.told("a disk that was replaced never reports")
+	p.stop()
+	p.confirm(recovery.Command)
+	p.start()
+	p.isWell()
+}
+
 func allDisksLost(p *patient) {
 	p.begin(3, false)
 	p.loseTogether(p.disk(1), p.disk(2))
@@ -580,6 +603,7 @@ func onlyCopyReturns(p *patient) {
 	awaitReady(p.t, p.node)
 	p.undoDrains()
 	p.told("only if it is permanently lost, replace it with weedd disk replace --force")
+	p.fails("weedd disk remove --force "+lost[0], "weedd disk replace --force")
 	mkdir(p.t, p.disk(6))
 	p.told(p.disk(6), "--old")
 	check(p.t, os.Remove(p.disk(6)))
