@@ -105,7 +105,11 @@ func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.Fo
 		c.Outdated = !isLed && !isInSync(reportOf(c))
 		mayReturn := slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { _, ok := a.expectedBack(h.Node); return ok })
 		hasBetter := mayReturn || c.Shards.Data == 0 && slices.ContainsFunc(needed, func(n cluster.FormerCopy) bool { return n.Volume == c.Volume && n.Shards.Data == 0 })
-		if addsData(c, e, isLed, present[c.Volume]) && !(c.Outdated && hasBetter) {
+		rivals := present[c.Volume]
+		if !isLed && !c.Outdated && e.Coding == nil { // another copy may be as long, but nobody knows that it has the same writes
+			rivals = slices.DeleteFunc(slices.Clone(rivals), func(r *volume.CopyReport) bool { return !isInSync(r) && r.Epoch <= e.Epoch })
+		}
+		if addsData(c, e, isLed, rivals) && !(c.Outdated && hasBetter) {
 			needed, present[c.Volume] = append(needed, c), append(present[c.Volume], reportOf(c))
 		}
 	}

@@ -310,6 +310,19 @@ func TestWhatAFormerDiskIsNeededFor(t *testing.T) {
 	})
 }
 
+func TestAFormerCopyInSyncIsPreferredToOneThatIsOnlyAsLong(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l, inSync := withLostVolume(t)
+		e := l.entryOf(inSync.Volume)
+		l.server(l.view().Disks.Members()[0].Node).set(volume.CopyReport{Volume: e.Volume, Spec: e.Spec, Copy: 77, State: volume.CopyHealthy, Epoch: 1, Size: inSync.Size})
+		l.sees("that copy could go on", advises("weedd promote"))
+		l.mountFormer(inSync)
+		if all := l.view().Problems; !advises("weedd disk rescue")(all) || advises("weedd promote")(all) {
+			t.Errorf("the status says %+v", all)
+		}
+	})
+}
+
 // survives waits, first for at least the given time, until the line about what the store survives begins so.
 func (l *lab) survives(want string, after time.Duration) {
 	l.t.Helper()
