@@ -245,11 +245,11 @@ func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.Host
 			return fmt.Errorf("only the disk that was at %s is known to have all of volume %s; %s", old.Path, vol.Entry.Volume, otherwise)
 		}
 		_, _, isHolder := vol.Entry.Holder(old.Node)
-		if copies, _ := vol.Available(); copies == 0 && volume.HasNode(inSync, old.Node) && len(v.Disks.Faulty()) > 1 {
-			return fmt.Errorf("the disk that was at %s has volume %s, and no disk in use has all of it; %s", old.Path, vol.Entry.Volume, otherwise)
-		}
 		if shards, isCoded := vol.Shards(); isCoded && isHolder && !shards.Readable {
 			return fmt.Errorf("volume %s has too few shards without the disk that was at %s; %s", vol.Entry.Volume, old.Path, otherwise)
+		}
+		if isHolder && vol.IsUnreadable() && vol.Count(cluster.CopyUnheard) == 0 {
+			return fmt.Errorf("the disk that was at %s has volume %s, and no disk in use has all of it; %s", old.Path, vol.Entry.Volume, otherwise)
 		}
 	}
 	return nil
