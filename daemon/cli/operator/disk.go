@@ -129,7 +129,10 @@ func newDiskRemoveCommand() *cobra.Command {
 		Short: "Give up a disk, whether it works or not, without a replacement",
 		Long: `Move or rebuild all that the disk at PATH has on the other disks, and then give it up.
 At least three disks must stay. The command waits until that is done; if you interrupt it,
-run it again.` + diskHelp,
+run it again.
+
+If the disk has the metadata, only two disks have that while a third copies it, at the end.
+The loss of one of them then stops S3, until it is back or you run "weedd recover".` + diskHelp,
 		Example: "  weedd disk remove /srv/weedd/disk2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.change.Old = absoluteIfPath(args[0])
