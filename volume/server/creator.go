@@ -115,14 +115,15 @@ func (cr *creator) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool,
 }
 
 // whyOldCopyStays returns why the copy that is served here must not make way for the new one that e orders, or "" if it
-// may. Only a healthy copy with data stays: if no copy in sync responds, or if it has committed bytes that they lack.
+// may. A copy with data stays if no copy in sync responds, or if it is healthy and has committed bytes that they lack.
 // In the second case the call also makes the old copy object, so that the leader lets it join again.
 func (cr *creator) whyOldCopyStays(e volume.Entry) string {
 	r := cr.volumes.Copy(e.Volume)
 	if r == nil || e.State == volume.StateNew { // a new volume has acknowledged no write
 		return ""
 	}
-	if rep := cr.reporter.withDiskState(r.Report()); rep.State != volume.CopyHealthy || rep.Size <= format.SuperBlockSize {
+	rep := cr.reporter.withDiskState(r.Report())
+	if rep.State != volume.CopyHealthy && rep.State != volume.CopyFailed || rep.Size <= format.SuperBlockSize {
 		return ""
 	}
 	other, responds := cr.firstToRespond(e)
@@ -130,6 +131,9 @@ func (cr *creator) whyOldCopyStays(e volume.Entry) string {
 		// The leader may not know yet that their nodes are gone. No new copy can be filled then, and
 		// the old one may be all that is left to promote.
 		return "no copy in sync responds"
+	}
+	if rep.State == volume.CopyFailed {
+		return ""
 	}
 	if _, wasHolder := r.Entry().Names(r.Self()); wasHolder { // its own entry lists it, so the primary has compared their logs
 		return ""

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/vfs/faultfs"
 	"weedd/volume/needle"
 )
 
@@ -28,6 +29,32 @@ func TestAnOldCopyStaysIfNoCopyInSyncResponds(t *testing.T) {
 		}
 		if aside := c.node("c").disk.Aside(); len(aside) > 0 {
 			t.Errorf("set aside: %v", aside)
+		}
+	})
+}
+
+func TestAFailedCopyStaysIfNoCopyInSyncResponds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b")
+		c.master.grow(1, spec001, "a", "b")
+		c.open(1, 2)
+		c.node("a").mustPut(t, fileID(1, 1), "kept")
+		c.node("b").fs.SetFault(func(op faultfs.Op) error {
+			if op.Kind == faultfs.Sync {
+				return faultfs.ErrInjected
+			}
+			return nil
+		})
+		c.node("a").mustPut(t, fileID(1, 2), "only on a")
+		c.eventually("b has failed", func() bool { return c.master.report("b", 1).State == volume.CopyFailed })
+		c.node("b").fs.SetFault(nil)
+		c.halt("a")
+		fresh := volume.Holder{Node: "b", Copy: volume.NewCopyID()}
+		c.master.change(1, func(e *volume.Entry) { e.InSync, e.Joining = e.InSync[:1], []volume.Holder{fresh} })
+		c.eventually("the order is answered", func() bool { return c.master.report("b", 1).Copy == fresh.Copy })
+		if aside := c.node("b").disk.Aside(); len(aside) > 0 || c.master.report("b", 1).Beside == nil {
+			t.Errorf("set aside: %v; reported: %+v", aside, c.master.report("b", 1))
 		}
 	})
 }
