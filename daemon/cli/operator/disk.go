@@ -301,16 +301,16 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 
 // resumeRemoval ends a removal that was interrupted after the disk had left the roster. It returns refusal if nothing shows one.
 func (o *diskRequester) resumeRemoval(cmd *cobra.Command, a diskset.Answer, refusal error) (diskset.Answer, error) {
-	v, err := o.summary(cmd)
+	v, err := o.awaitMasters(cmd, cluster.HostDisks{}) // until the leader has their ids
 	if err != nil {
 		return a, refusal
 	}
 	a.Old.Path = o.change.Old
 	wasRemoved := slices.ContainsFunc(a.Disks, func(d cluster.HostDisk) bool { return d.Path == a.Old.Path && d.State == cluster.DiskReplaced })
 	for _, m := range v.Masters {
-		isDrained := slices.ContainsFunc(v.Drains, func(d cluster.ViewDrain) bool { return d.Node == m.ID })
+		isStopping := wasRemoved && v.IsOnlyDisks() && m.ID != "" && !a.Has(m.ID)
 		isSurplus := slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return p.Command == "weedd master remove "+m.RaftID })
-		if isSurplus || v.IsOnlyDisks() && isDrained && !a.Has(m.ID) { // the latter is still stopping
+		if isSurplus || isStopping {
 			wasRemoved, err = true, errors.Join(err, o.removeStoppingMaster(cmd, cmp.Or(m.ID, cluster.NodeID(m.RaftID))))
 		}
 	}
