@@ -524,8 +524,17 @@ func survivorIsLost(p *patient) {
 	p.confirm(recovery.Command)
 	p.plug(first, p.disk(1)) // its master would lead by itself
 	p.objects.stored = p.objects.stored[:len(p.objects.stored)-5]
-	p.startWhole()
-	p.objects.verify()
+	p.start()
+	testkit.AwaitWithin(p.t, wholeWithin, "all disks have reported", func() error {
+		if v := p.status(); v.Leader.ID == "" || len(v.Disks.Faulty()) > 0 || v.AwaitsReports() {
+			return fmt.Errorf("%+v", v.Problems)
+		}
+		return nil
+	})
+	if slices.ContainsFunc(p.status().Problems, func(problem cluster.ViewProblem) bool { return problem.Type == "unknown-copy" }) {
+		p.run(p.told("weedd takeover").Command + " --yes") // the lost survivor had made a volume
+	}
+	p.isWell()
 }
 
 func unknownVolumeReturns(p *patient) {
