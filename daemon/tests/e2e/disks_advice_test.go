@@ -393,7 +393,7 @@ func twoMastersReplaced(p *patient) {
 }
 
 func newestMasterReturns(p *patient) {
-	p.begin(3, false)
+	p.begin(5, true)
 	outdated := p.unplug(p.disk(1))
 	p.told("disk " + p.disk(1) + " is missing")
 	p.write(5)
