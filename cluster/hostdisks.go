@@ -170,7 +170,8 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 		p.First = tryReplaced + "stop weedd (see weedd recover --help); waiting does not help, because a new disk gets its vote only from a leader"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
 	case givenUp >= 0:
-		p.First = "bring back the disk with which weedd recover has continued; only if it is permanently lost, stop weedd, and go back to the metadata from before that recovery"
+		p.First = "bring back the disk with which weedd recover has continued; only if it is permanently lost, stop weedd, and go back to the metadata from before that recovery; " +
+			"if another mounted disk has newer metadata, the command names that"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(h.Disks[givenUp].Path)
 	case mayReturn && !hasData:
 		p.First = "bring them back, and nothing else is needed; " + HowToBeginAnew

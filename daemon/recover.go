@@ -3,9 +3,11 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/consensus"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/masterrole"
@@ -19,7 +21,13 @@ type RecoverOptions struct {
 	Without       []volume.NodeID // volume servers that are lost, too
 	MetadataOnly  bool            // the catalog still has its majority
 	EmptyMetadata bool            // no master has the metadata of S3 any more
+
+	// Others are the other masters of a host with disks, by the paths of their disks. None may have newer metadata.
+	Others map[string]config.Config
 }
+
+// ErrNewerMetadata refuses a recovery that would drop what one of RecoverOptions.Others has.
+var ErrNewerMetadata = errors.New("newer metadata of S3, which this recovery would lose")
 
 // Recovered describes the result of Recover. A group that was not recovered is nil.
 type Recovered struct {
@@ -40,7 +48,7 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 	defer dir.Close()
 	var metadata *metarole.Recovery
 	planMetadata := func(have *catalog.Metadata) (err error) {
-		metadata, err = metarole.PlanRecovery(cfg, have, o.EmptyMetadata)
+		metadata, err = o.plan(cfg, have)
 		return err
 	}
 	if o.MetadataOnly {
@@ -59,6 +67,21 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 	return done, err
 }
 
+// plan is metarole.PlanRecovery, unless another master is the better choice. With MetadataOnly, the masters compare their metadata when they start.
+func (o RecoverOptions) plan(cfg config.Config, have *catalog.Metadata) (*metarole.Recovery, error) {
+	plan, err := metarole.PlanRecovery(cfg, have, o.EmptyMetadata)
+	if plan == nil || o.MetadataOnly {
+		return plan, err
+	}
+	for path, other := range o.Others {
+		if plan.IsBehind(other) && consensus.IsIntact(filepath.Join(other.Data, datadir.RaftDir)) {
+			return nil, fmt.Errorf("nothing was changed, because %s has %w. If you have just mounted it, start weedd, which may need no recovery now; "+
+				"otherwise run weedd recover --disk %s instead, or unmount that disk to go on without it", path, ErrNewerMetadata, volume.ShellQuote(path))
+		}
+	}
+	return plan, nil
+}
+
 // PreviewRecovery says what Recover would do with the metadata of S3, and changes nothing. The result is nil
 // if the master has never had any.
 func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*metarole.Recovered, error) {
@@ -70,7 +93,7 @@ func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*metarole.
 		return nil, err
 	}
 	defer dir.Close()
-	plan, err := metarole.PlanRecovery(cfg, nil, o.EmptyMetadata)
+	plan, err := o.plan(cfg, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -145,6 +145,16 @@ type Remains struct {
 	Last       uint64 // the index of the last entry that the member is known to have had
 	Unreadable uint64 // so many of the entries between the two
 	LogDamaged bool   // the member may have had entries after Last
+	Term       uint64 // of the last entry that can be read
+}
+
+// After reports whether r keeps later changes than the remains of another member of the group. The terms decide first, as in
+// an election, unless damage has cut one of them short.
+func (r Remains) After(other Remains) bool {
+	if r.Kept < r.Last || other.Kept < other.Last || r.LogDamaged || other.LogDamaged {
+		return r.Kept > other.Kept
+	}
+	return Position{r.Term, r.Kept}.After(Position{other.Term, other.Kept})
 }
 
 // FindRemains works out what RecoverDisk would keep of the member in dir, and changes nothing. c and applied
@@ -153,7 +163,7 @@ type Remains struct {
 func FindRemains(dir string, c Checkpoint, applied uint64, dropped func(at time.Time, command []byte)) (Remains, error) {
 	r := Remains{Usable: applied > 0, Kept: max(c.Index, applied)}
 	var readableAfterGap uint64
-	state, _, err := splitLog(dir, c, applied, func(log *raft.Log, beforeGap bool) error {
+	state, term, err := splitLog(dir, c, applied, func(log *raft.Log, beforeGap bool) error {
 		if beforeGap {
 			r.Kept = log.Index
 			r.Usable = r.Usable || isCommand(log)
@@ -166,6 +176,7 @@ func FindRemains(dir string, c Checkpoint, applied uint64, dropped func(at time.
 		return nil
 	})
 	r.Last = max(r.Kept, state.LastIndex, readMark(dir)) // the mark is an index that was committed
+	r.Term = max(term, state.term)
 	r.Unreadable = r.Last - r.Kept - readableAfterGap
 	logIsLost := state.LastIndex == 0 && !c.exists() // only a checkpoint explains an empty log
 	r.LogDamaged = state.damaged || logIsLost

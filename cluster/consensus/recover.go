@@ -72,6 +72,13 @@ func Recover(dir, addr string, machine Machine) (were []Member, err error) {
 	return were, nil
 }
 
+// IsIntact reports whether the stopped member in dir has a state that Recover could use whole.
+func IsIntact(dir string) bool {
+	dir = CurrentDir(dir)
+	_, err := os.Stat(filepath.Join(dir, "raft.db"))
+	return err == nil && checkState(dir) == nil
+}
+
 // recoveryGap is more entries than another survivor can be ahead.
 const recoveryGap = 1 << 20
 

@@ -102,12 +102,16 @@ command line or the configuration is invalid, or --yes is missing.`,
 				if survivor, err = diskset.FindSurvivor(env.FS, cfg, disk); err != nil {
 					return err
 				}
-				cfg, o.Without = survivor.Config, survivor.Lost
+				cfg, o.Without, o.Others = survivor.Config, survivor.Lost, survivor.Others
 			}
 			if !yes && err == nil {
-				fmt.Fprint(cmd.ErrOrStderr(), previewRecovery(env.FS, cfg, o))
+				var preview string
+				preview, err = previewRecovery(env.FS, cfg, o)
+				fmt.Fprint(cmd.ErrOrStderr(), preview)
 			}
 			switch {
+			case errors.Is(err, daemon.ErrNewerMetadata):
+				return err
 			case !yes && o.MetadataOnly:
 				return command.UsageError("this discards the other masters' metadata of S3; add --yes if a majority has lost it (see weedd recover --help)")
 			case !yes:
@@ -195,20 +199,22 @@ func describeRecovered(r daemon.Recovered) string {
 	return b.String()
 }
 
-// previewRecovery says what a recovery would cost in objects; "" without S3.
-func previewRecovery(fs vfs.FS, cfg config.Config, o daemon.RecoverOptions) string {
+// previewRecovery says what a recovery would cost in objects; "" without S3. Its only error is daemon.ErrNewerMetadata.
+func previewRecovery(fs vfs.FS, cfg config.Config, o daemon.RecoverOptions) (string, error) {
 	r, err := daemon.PreviewRecovery(fs, cfg, o)
 	switch {
+	case errors.Is(err, daemon.ErrNewerMetadata):
+		return "", err
 	case err != nil:
-		return fmt.Sprintf("what a recovery would drop of S3 cannot be told: %v\n", err)
+		return fmt.Sprintf("what a recovery would drop of S3 cannot be told: %v\n", err), nil
 	case r == nil:
-		return ""
+		return "", nil
 	}
 	text := "nothing was changed; with --yes, " + describeRecoveredMetadata(*r)
 	if !o.MetadataOnly {
 		text += "  which objects will lack their bytes cannot be known beforehand; weedd status reports them afterwards\n"
 	}
-	return text
+	return text, nil
 }
 
 func describeRecoveredMetadata(r metarole.Recovered) string {

@@ -17,8 +17,9 @@ import (
 
 // A Survivor is the disk whose master `weedd recover` continues with.
 type Survivor struct {
-	Config config.Config   // of its node
-	Lost   []volume.NodeID // the masters' disks that are out of use, and all disks that were replaced
+	Config config.Config            // of its node
+	Lost   []volume.NodeID          // the masters' disks that are out of use, and all disks that were replaced
+	Others map[string]config.Config // the nodes of the other disks with a master that can be used, by their paths
 
 	path string
 	next *Roster // gives up the other masters; nil for a store that is not converted
@@ -48,6 +49,7 @@ func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, 
 		s.next = roster.next()
 		s.next.Undoable = nil
 	}
+	s.Others = map[string]config.Config{}
 	var left []string
 	for i, d := range disks { // the members come first, in the roster's order
 		if d.Replaces != "" {
@@ -65,6 +67,7 @@ func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, 
 			s.Config, s.path, left = roster.NodeConfig(host, roster.Disks[i]), d.Path, append(left, d.Path)
 			s.next.Disks[i].GivenUp = 0
 		default:
+			s.Others[d.Path] = roster.NodeConfig(host, roster.Disks[i])
 			s.next.Disks[i].GivenUp = s.next.Generation
 		}
 	}

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,6 +37,7 @@ var adviceStories = map[string]func(*patient){
 	"an outdated copy follows a recovery":       outdatedCopyAfterRecovery,
 	"given-up masters start first":              givenUpMastersReturn,
 	"a recovered master is lost too":            survivorIsLost,
+	"the older given-up master is named":        olderMasterIsRefused,
 	"only lost masters knew a volume":           unknownVolumeReturns,
 	"a disk is replaced after a recovery":       replacedAfterRecovery,
 	"all disks are lost":                        allDisksLost,
@@ -521,19 +523,54 @@ func survivorIsLost(p *patient) {
 	p.told("disk "+p.disk(3), "has given up its master", "wait until a master leads")
 	recovery := p.told("bring back the disk with which weedd recover has continued")
 	p.stop()
-	p.confirm(recovery.Command)
+	p.confirm(p.withNewestDisk(recovery.Command))
 	p.plug(first, p.disk(1)) // its master would lead by itself
 	p.objects.stored = p.objects.stored[:len(p.objects.stored)-5]
 	p.start()
+	p.takeOverLaterVolumes(0)
+	p.isWell()
+}
+
+// takeOverLaterVolumes waits until only so many disks are out of use, and takes over the volumes that a lost survivor has made, if there are any.
+func (p *patient) takeOverLaterVolumes(lost int) {
 	testkit.AwaitWithin(p.t, wholeWithin, "all disks have reported", func() error {
-		if v := p.status(); v.Leader.ID == "" || len(v.Disks.Faulty()) > 0 || v.AwaitsReports() {
+		if v := p.status(); v.Leader.ID == "" || len(v.Disks.Faulty()) > lost || v.AwaitsReports() {
 			return fmt.Errorf("%+v", v.Problems)
 		}
 		return nil
 	})
 	if slices.ContainsFunc(p.status().Problems, func(problem cluster.ViewProblem) bool { return problem.Type == "unknown-copy" }) {
-		p.run(p.told("weedd takeover").Command + " --yes") // the lost survivor had made a volume
+		p.run(p.told("weedd takeover").Command + " --yes")
 	}
+}
+
+// withNewestDisk returns a command for a recovery, or the one that it names in its place.
+func (p *patient) withNewestDisk(recovery string) string {
+	_, said := p.typeIn(recovery)
+	return cmp.Or(commandIn(said, "weedd recover --disk"), recovery)
+}
+
+func olderMasterIsRefused(p *patient) {
+	p.begin(5, true)
+	p.logs.Expect("a disk has been in use without the master")
+	older := p.unplug(p.disk(1))
+	p.told("disk " + p.disk(1) + " is missing")
+	p.write(5)
+	p.stop()
+	newer := p.unplug(p.disk(2))
+	p.confirm("weedd recover")
+	p.start()
+	awaitReady(p.t, p.node)
+	p.loseTogether(p.disk(3))
+	p.plug(older, p.disk(1))
+	p.plug(newer, p.disk(2))
+	recovery := p.told("if another mounted disk has newer metadata", "--disk "+p.disk(1))
+	p.stop()
+	p.fails(recovery.Command+" --yes", p.disk(2)+" has newer metadata")
+	p.confirm(p.withNewestDisk(recovery.Command))
+	p.start()
+	p.takeOverLaterVolumes(1)
+	p.weedd("disk", "replace", "--force", p.disk(3))
 	p.isWell()
 }
 

@@ -102,6 +102,18 @@ func (r *Recovery) chooseSource(store string) error {
 	return nil
 }
 
+// IsBehind reports whether another stopped master has newer metadata of the same store than the plan continues with.
+func (r *Recovery) IsBehind(master config.Config) bool {
+	other, err := PlanRecovery(master, nil, false)
+	if err != nil || r.source == nil || other.source.store != r.source.store {
+		return false
+	}
+	if other.source.founding != r.source.founding {
+		return other.source.founding > r.source.founding
+	}
+	return other.remains.After(r.remains.Remains)
+}
+
 // HasMetadata reports whether a master has ever had metadata of S3.
 func HasMetadata(cfg config.Config) bool {
 	found, _ := dirsOf(cfg).list()
