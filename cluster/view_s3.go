@@ -258,6 +258,11 @@ func (s NamesState) CanDoWithout(id NodeID) bool {
 	return others > voters/2
 }
 
+// LacksLeader reports whether the metadata is in use and has no leader, from which alone a new master can get it. s may be nil.
+func (s *ViewS3) LacksLeader() bool {
+	return s != nil && (s.Phase == NamesOpen || s.Phase == NamesLost) && s.Leader == ""
+}
+
 // WaitsForSections reports whether S3 has not begun because a master lacks the section [s3]. The masters are then
 // restarted one by one, so nobody may wait for S3.
 func (s NamesState) WaitsForSections() bool {

@@ -103,7 +103,9 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cl
 	if d.State != cluster.DiskDead {
 		step = d.HowToBringBack() + ", and nothing else is needed; if it is permanently lost, " + step
 	}
-	if len(v.Disks.Members()) > cluster.MetadataCopies && len(v.Disks.Faulty()) == 1 && !lacksSource {
+	if d.Master && v.S3.LacksLeader() {
+		step += cluster.Then + "see to it that the metadata of S3 has a leader, from which a new disk gets it"
+	} else if len(v.Disks.Members()) > cluster.MetadataCopies && len(v.Disks.Faulty()) == 1 && !lacksSource {
 		step += fmt.Sprintf(" (or do without it: weedd disk remove %s moves all that it had)", volume.ShellQuote(d.Path))
 	}
 	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), "a disk is out of use")
@@ -119,7 +121,7 @@ func withReplaceCommand(v *cluster.View, p cluster.ViewProblem, path string) clu
 	command := "weedd disk replace"
 	switch {
 	case len(v.Disks.Faulty()) == 1:
-	case v.Summary.NotWhole == 0:
+	case v.Summary.NotWhole == 0 && !v.S3.LacksLeader():
 		command += " --force"
 	default:
 		p.First += cluster.Then + "bring back the other disks, or add --force to give up what only they have"

@@ -84,6 +84,14 @@ func blankDiskProblems(v cluster.View) []cluster.ViewProblem {
 	return v.Disks.ProblemsWithoutLeader(v.Disks.MastersWithState(), cluster.MetadataCopies)
 }
 
+// damagedDiskProblems is blankDiskProblems for a master whose state is damaged. It never advises a takeover, since a recovery may still read that state.
+func damagedDiskProblems(v cluster.View) []cluster.ViewProblem {
+	if v.IsOnlyDisks() && len(v.Disks.MastersWithState()) > 0 {
+		return blankDiskProblems(v)
+	}
+	return v.Disks.FaultProblems()
+}
+
 // mayHaveState reports whether a disk has a master that is not known to be blank.
 func mayHaveState(d cluster.HostDisk) bool { return d.Master && !d.BlankMaster || d.CanReturn }
 

@@ -63,6 +63,7 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	switch lost := m.genesis.Load().Leaderless(); {
 	case m.group.StateError() != nil:
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: "master " + self.MasterHTTP + " has no raft state: " + m.group.StateError().Error()}}
+		v.Problems = append(v.Problems, damagedDiskProblems(v)...)
 	case len(lost) > 0 && v.IsOnlyDisks() && (self.ClusterID == "" || slices.ContainsFunc(v.Disks.Disks, mayHaveState)):
 		v.Problems = blankDiskProblems(v)
 	case len(lost) > 0:

@@ -230,7 +230,7 @@ func handToOwner(dir string, a diskset.Answer) (takeBack func(), isHanded bool) 
 	return func() { _ = os.Chown(dir, 0, int(info.Sys().(*syscall.Stat_t).Gid)) }, true
 }
 
-// checkOthersHaveAll returns an error if some volume cannot do without the old disk. giveUp says how to go on without it.
+// checkOthersHaveAll returns an error if the metadata or some volume cannot do without the old disk. giveUp says how to go on without it.
 func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.HostDisk, giveUp string) error {
 	c, err := o.client(ctx)
 	if err != nil {
@@ -238,7 +238,14 @@ func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.Host
 	}
 	defer c.Close()
 	otherwise := "bring that disk back if you can, or " + giveUp
-	v, err := c.Summary(ctx, cluster.ViewQuery{Problems: true, Limit: 10_000})
+	query := cluster.ViewQuery{Problems: true, Limit: 10_000}
+	v, err := c.Summary(ctx, query)
+	for until := time.Now().Add(o.timeout); err == nil && old.Master && v.S3.LacksLeader(); { // the loss of the disk may have caused an election
+		if time.Now().After(until) || !pace.Sleep(ctx, statusInterval) {
+			return fmt.Errorf("the metadata of S3 has no leader without the disk that was at %s; bring that disk back if you can, or first run the weedd recover that weedd status prints", old.Path)
+		}
+		v, err = c.Summary(ctx, query)
+	}
 	if err != nil {
 		return fmt.Errorf("no master can say whether the other disks have all that %s had; %s: %w", old.Path, otherwise, err)
 	}

@@ -38,6 +38,7 @@ var adviceStories = map[string]func(*patient){
 	"given-up masters start first":              givenUpMastersReturn,
 	"a recovered master is lost too":            survivorIsLost,
 	"the older given-up master is named":        olderMasterIsRefused,
+	"a master is lost, and another is damaged":  lostAndDamaged,
 	"only lost masters knew a volume":           unknownVolumeReturns,
 	"a disk is replaced after a recovery":       replacedAfterRecovery,
 	"all disks are lost":                        allDisksLost,
@@ -571,6 +572,39 @@ func olderMasterIsRefused(p *patient) {
 	p.start()
 	p.takeOverLaterVolumes(1)
 	p.weedd("disk", "replace", "--force", p.disk(3))
+	p.isWell()
+}
+
+// damage overwrites 16 KiB of the only file that matches a pattern below the directory of a disk's node.
+func (p *patient) damage(disk, pattern string, offset int) {
+	p.run(fmt.Sprintf("yes | head -c 16384 | dd conv=notrunc,nocreat oflag=seek_bytes seek=%d of=$(ls %s/weedd-node/%s)", offset, disk, pattern))
+}
+
+func lostAndDamaged(p *patient) {
+	p.begin(5, true)
+	p.logs.Expect("damaged")
+	p.stop()
+	shelf := p.unplug(p.disk(2))
+	p.damage(p.disk(1), "names/*/member/raft.db", 0)
+	p.start()
+	p.told("see to it that the metadata of S3 has a leader")
+	p.isNotTold("weedd disk remove")
+	for _, command := range []string{"replace", "remove"} {
+		p.refuses("bring that disk back if you can", "disk", command, p.disk(2), "--timeout", "2s", "--master", p.master())
+	}
+	p.plug(shelf, p.disk(2))
+	p.isWell()
+
+	p.stop()
+	p.unplug(p.disk(2))
+	p.damage(p.disk(3), "raft/raft.db", 0)
+	p.start()
+	recovery := p.told("bring back one of the others", "weedd recover --disk "+p.disk(1))
+	p.stop()
+	p.confirm(recovery.Command)
+	p.start()
+	p.takeOverLaterVolumes(1)
+	p.run(p.told("weedd disk replace " + p.disk(2)).Command)
 	p.isWell()
 }
 
