@@ -20,6 +20,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/store/format"
+	"weedd/volume/store/offline"
 	"weedd/volume/store/volumedir"
 )
 
@@ -80,6 +81,17 @@ func completeCopy(files vfs.FS, c *cluster.FormerCopy) error {
 	}
 	c.Size = log.Size
 	return err
+}
+
+// IsDamaged reads all of c, and reports whether it has lost bytes. Rescue reports a copy that is gone.
+func IsDamaged(ctx context.Context, c cluster.FormerCopy) (bool, error) {
+	all, err := offline.Find(vfs.OS{}, volumesDir(NodeDir(c.Path)))
+	i := slices.IndexFunc(all, func(f offline.Found) bool { return f.Base == baseOf(c, c.Path) })
+	if i < 0 {
+		return false, err
+	}
+	result, err := offline.Check(ctx, vfs.OS{}, all[i], nil)
+	return result.IsDamaged(), err
 }
 
 // Rescue copies c to the one of the disks that has the most room, and no copy of its volume. It returns that disk, or

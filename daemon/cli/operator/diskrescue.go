@@ -29,21 +29,21 @@ removed, and use them again. Mount it at a free path of the key disks first. It 
 read, and does not become part of the store. Each disk that gets data pauses for a moment.
 Shards that its volumes also need are taken from other such disks that are mounted.
 
-If a copy on it is outdated, the command says what that lacks, and takes it only with --yes.
-That is final: a newer copy that turns up later is not taken. After an interruption, run the
-command again.` + diskHelp,
+If a copy on it is outdated or damaged, the command says so and exits with 2, unless you add
+--yes. That is final: a better copy that turns up later is not taken. After an interruption,
+run the command again.` + diskHelp,
 		Example: "  mount -o ro /dev/sdf /srv/weedd/disk9 && weedd disk rescue /srv/weedd/disk9",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.rescue(cmd, absoluteIfPath(args[0]), yes)
 		},
 	}
 	o.addFlags(cmd)
-	cmd.Flags().BoolVar(&yes, "yes", false, "take outdated copies too, because all newer ones are permanently lost")
+	cmd.Flags().BoolVar(&yes, "yes", false, "take outdated and damaged copies too, because all better ones are permanently lost")
 	return cmd
 }
 
 // rescue takes the copies at path that the leader names. One that cannot be taken does not hold up the others.
-func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bool) error {
+func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesAny bool) error {
 	a, err := o.call(cmd.Context(), diskset.Request{})
 	if err != nil {
 		return err
@@ -69,10 +69,15 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesOutdated bo
 		return fmt.Errorf("%s is not known to have data that the store can take back, or an earlier rescue has taken it all; weedd status names each disk that is still needed. "+
 			"A volume that was forgotten, or goes on from an outdated copy, is not taken back, but weedd volume export reads its files", path)
 	}
+	isDamaged, err := findDamaged(cmd, copies, a.Former)
+	if err != nil {
+		return err
+	}
 	var failures error
-	if o.tellOfOutdated(cmd, copies) && !takesOutdated {
-		copies = slices.DeleteFunc(copies, func(c cluster.FormerCopy) bool { return c.Outdated })
-		failures = command.UsageError("the outdated copies were not taken; if a disk with newer ones can be read, mount that first, since it is not taken afterwards; otherwise add --yes")
+	if hasOutdated := o.tellOfOutdated(cmd, copies); (hasOutdated || len(isDamaged) > 0) && !takesAny {
+		copies = slices.DeleteFunc(copies, func(c cluster.FormerCopy) bool { return c.Outdated || isDamaged[c] })
+		failures = command.UsageError("the outdated or damaged copies were not taken; if a disk with better ones can be read, mount that instead, and see the status again, " +
+			"since it is not taken afterwards; otherwise add --yes")
 	}
 	working := slices.DeleteFunc(a.Members(), cluster.HostDisk.IsFaulty)
 	taken := map[volume.ID][]cluster.HostDisk{}
@@ -158,6 +163,29 @@ func (o *diskRequester) viewOfVolume(cmd *cobra.Command, id volume.ID) (cluster.
 		err = volume.ErrNoVolume
 	}
 	return v, err
+}
+
+// findDamaged returns the damaged ones among the copies. For each it names the other disks that have its volume among the mounted copies.
+func findDamaged(cmd *cobra.Command, copies, mounted []cluster.FormerCopy) (map[cluster.FormerCopy]bool, error) {
+	found, lines := map[cluster.FormerCopy]bool{}, command.Lines(cmd.ErrOrStderr())
+	for _, c := range copies {
+		lines.Linef("checking volume %d on %s", c.Volume, c.Path)
+		isDamaged, err := diskset.IsDamaged(cmd.Context(), c)
+		if err != nil {
+			return nil, err
+		}
+		if !isDamaged {
+			continue
+		}
+		found[c] = true
+		lines.Linef("the copy of volume %d is damaged; weedd volume check %s has the details", c.Volume, volume.ShellQuote(diskset.NodeDir(c.Path)+"/volumes"))
+		for _, other := range mounted {
+			if other.Volume == c.Volume && other.Path != c.Path {
+				lines.Linef("%s has volume %d too; to try that, unmount %s once this command has ended, and see the status again", other.Path, c.Volume, c.Path)
+			}
+		}
+	}
+	return found, nil
 }
 
 // tellOfOutdated says what the outdated ones among the copies lack, and reports whether there are any.

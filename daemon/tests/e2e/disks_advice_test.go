@@ -39,6 +39,7 @@ var adviceStories = map[string]func(*patient){
 	"a recovered master is lost too":            survivorIsLost,
 	"the older given-up master is named":        olderMasterIsRefused,
 	"a master is lost, and another is damaged":  lostAndDamaged,
+	"one of two replaced disks is damaged":      damagedCopyIsLeft,
 	"only lost masters knew a volume":           unknownVolumeReturns,
 	"a disk is replaced after a recovery":       replacedAfterRecovery,
 	"all disks are lost":                        allDisksLost,
@@ -709,6 +710,28 @@ func onlyCopyReturns(p *patient) {
 	}
 	p.isNotTold("weedd disk rescue")
 	p.refuses("is not known to have data", "disk", "rescue", p.disk(9), "--master", p.master())
+}
+
+func damagedCopyIsLeft(p *patient) {
+	p.begin(5, true)
+	id, lost := p.holders()
+	shelves := p.loseTogether(lost...)
+	awaitReady(p.t, p.node)
+	p.undoDrains()
+	p.replaceBoth(lost)
+	p.damage(shelves[0], "volumes/*_"+id.String()+".dat", 100)
+	p.plug(shelves[0], p.disk(8))
+	p.told("weedd disk rescue " + p.disk(8))
+	p.plug(shelves[1], p.disk(9))
+	testkit.AwaitTrue(p.t, "both disks are read", func() bool {
+		return slices.ContainsFunc(p.list().Former, func(c cluster.FormerCopy) bool { return c.Path == p.disk(9) })
+	})
+	if code, said := p.typeIn("weedd disk rescue " + p.disk(8)); code != 2 || !strings.Contains(said, "to try that, unmount "+p.disk(8)) {
+		p.t.Fatalf("exit code %d\n%s", code, said)
+	}
+	p.unplug(p.disk(8))
+	p.run(p.told("weedd disk rescue " + p.disk(9)).Command)
+	p.isWell()
 }
 
 // beginRescue does what a rescue does that is interrupted twice: after its copying, and after its disk has restarted.

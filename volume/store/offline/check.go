@@ -124,6 +124,11 @@ func (r CheckResult) Problems() []Finding {
 	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return f.Note })
 }
 
+// IsDamaged reports whether bytes are lost that only another copy or other shards can bring back. A torn tail or a wrong index is no such damage.
+func (r CheckResult) IsDamaged() bool {
+	return slices.ContainsFunc(r.Problems(), func(f Finding) bool { return f.Fix == fixRecord || f.Fix == fixCluster || f.Fix == fixOwnShard })
+}
+
 // Check reads every record of a volume and verifies checksums, framing, the index
 // against the data, and the small files next to it. It writes nothing, and may
 // run while a daemon uses the volume: what is appended meanwhile is left out, and
