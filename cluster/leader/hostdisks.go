@@ -37,6 +37,10 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		p := warnProblem(disksConverting, "the store is not converted to the key disks yet, so a dead disk can still lose data")
 		problems = append(problems, withCommand(withFirstStep(p, "unless the conversion is running, begin or continue it"), remoteDiskHost(v), "weedd disk convert"))
 	}
+	if lacksTwoDisksWithRoom(v) {
+		problems = append(problems, withFirstStep(warnProblem(uploadsRefused, "uploads are refused: they need two disks that work and have room"),
+			"bring back or replace a disk that is out of use, or make room on a full one"))
+	}
 	for _, d := range v.Disks.Disks {
 		if d.OldClone {
 			problems = append(problems, infoProblem(diskCloned, "disk %s is an old clone that has taken the place of its original, unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
@@ -73,6 +77,15 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		}
 	}
 	return append(problems, others...)
+}
+
+// lacksTwoDisksWithRoom reports whether faulty and full disks leave no place for the second copy of an upload. checkRoom counts on the room of faulty ones.
+func lacksTwoDisksWithRoom(v *cluster.View) bool {
+	isFull := func(d volume.DiskReport) bool { return d.Full }
+	withRoom := slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
+		return d.IsFaulty() || slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == d.Node && slices.ContainsFunc(n.Disks, isFull) })
+	})
+	return v.IsOnlyDisks() && !v.Disks.AcceptsOneCopy && len(v.Disks.Faulty()) > 0 && len(withRoom) < 2
 }
 
 // ranApartProblem reports a disk that may have changes which the store has never had, and so cannot count as lost.

@@ -431,3 +431,15 @@ func TestNoDrainIsAdvisedForAFaultyDiskAmongOtherHosts(t *testing.T) {
 		}
 	})
 }
+
+func TestAFullDiskBesideALostOneRefusesUploads(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := onDisks(t, 1, "a", "b", "c")
+		isRefused := advises("or make room on a full one")
+		l.kill("a")
+		l.setDisk("a", cluster.DiskMissing)
+		l.sees("two disks are enough", func(all []cluster.ViewProblem) bool { return advises("weedd disk replace")(all) && !isRefused(all) })
+		l.reports("b", func(r *volume.Report) { r.Disks[0].Full = true })
+		l.sees("one is not", isRefused)
+	})
+}

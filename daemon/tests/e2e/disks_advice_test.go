@@ -65,6 +65,8 @@ var adviceElsewhere = map[string]string{
 	"the store is not converted":                "TestEveryProblemEndsAsItSays",
 	"unless the conversion is running":          "TestEveryProblemEndsAsItSays",
 	"weedd disk convert":                        "converting",
+	"uploads are refused: they need":            "TestAFullDiskBesideALostOneRefusesUploads",
+	"bring back or replace a disk that":         "TestAFullDiskBesideALostOneRefusesUploads",
 	// These need a further lost disk.
 	"%s is an old clone, so put":                   "TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord",
 	" is an old clone, and lacks the latest":       "TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord",
@@ -583,7 +585,7 @@ func (p *patient) damage(disk, pattern string, offset int) {
 
 func lostAndDamaged(p *patient) {
 	p.begin(5, true)
-	p.logs.Expect("damaged")
+	p.logs.Expect(warnings.MetadataLost...)
 	p.stop()
 	shelf := p.unplug(p.disk(2))
 	p.damage(p.disk(1), "names/*/member/raft.db", 0)
