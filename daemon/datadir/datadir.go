@@ -101,7 +101,7 @@ func Open(fs vfs.FS, path string) (_ *Dir, err error) {
 	}()
 	if err := unix.Flock(int(d.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("data directory %s is in use by another weedd; stop that process, or set the key data to another directory", path)
+			return nil, fmt.Errorf("data directory %s is in use by another weedd; stop that process; a second node needs another directory in the key data", path)
 		}
 		return nil, fmt.Errorf("lock data directory %s: %w", path, err)
 	}

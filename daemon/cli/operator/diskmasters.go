@@ -113,6 +113,9 @@ func (o *diskRequester) awaitMasters(cmd *cobra.Command, host cluster.HostDisks)
 		}
 		if late >= 0 && time.Now().After(sayAt) {
 			command.Lines(cmd.ErrOrStderr()).Linef("waiting for the master on %s; weedd status shows how it is", host.Disks[late].Path)
+			for _, d := range v.Disks.Faulty() {
+				command.Lines(cmd.ErrOrStderr()).Linef("%s; this command may have to wait until that is mended", d.Fault())
+			}
 			sayAt = time.Now().Add(time.Minute)
 		}
 		if !pace.Sleep(cmd.Context(), drainPoll) {
