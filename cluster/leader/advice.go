@@ -229,7 +229,7 @@ func (a *adviser) adviseOnRescue(p cluster.ViewProblem, id volume.ID) cluster.Vi
 		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd forget", id.String())
 	case r.Recover:
 		p.What += "; a copy is newer than the masters know, probably because one was restored from a snapshot"
-		return withRecovery(p, a.view.Leader.Address)
+		return withRecovery(p, a.view)
 	}
 	return withFirstStep(p, "save the files of the copies that are left with weedd volume export; then stop weedd on their hosts, give the volume up with weedd forget %d, and start weedd on them again", id)
 }
@@ -238,6 +238,15 @@ const allLostAdvice = "bring back a disk or data directory that has a copy in sy
 
 // maxForgetVolumes bounds the volumes that one advised command names.
 const maxForgetVolumes = 20
+
+// howToStopForRecovery is the step before a recovery of the leader. Other masters that kept their state would go on without it.
+// Those on the disks of one host set their state aside by themselves.
+func howToStopForRecovery(v *cluster.View) string {
+	if v.IsOnlyDisks() {
+		return "stop weedd on this host (see weedd recover --help)"
+	}
+	return "stop weedd on all masters, and move the directory raft away on all but this one (see weedd recover --help)"
+}
 
 // unsureProblem returns the problem of the volumes that wait since the masters were recovered.
 func (a *adviser) unsureProblem(w placement.UnsureStatus) cluster.ViewProblem {
@@ -248,7 +257,7 @@ func (a *adviser) unsureProblem(w placement.UnsureStatus) cluster.ViewProblem {
 		for _, id := range w.Without {
 			names = append(names, string(id)) // an address may belong to another node by now
 		}
-		p = withFirstStep(p, "start those nodes with all their disks, and nothing else is needed; only if a missing node or disk is permanently lost, stop weedd on this host (see weedd recover --help)")
+		p = withFirstStep(p, "start those nodes with all their disks, and nothing else is needed; only if a missing node or disk is permanently lost, %s", howToStopForRecovery(a.view))
 		if a.view.IsOnlyDisks() && !slices.ContainsFunc(w.Without, a.view.Disks.Has) {
 			p = withFirstStep(p, "a disk that was replaced never reports; if it can be read, mount it at a free path, and do any rescue that this status then names%sstop weedd", cluster.Then)
 		}

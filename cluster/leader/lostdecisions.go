@@ -62,9 +62,9 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	u.aheadSince = since
 }
 
-// problems advises a recovery on the host of leader, because only that ends the use of old epochs,
+// problems advises a recovery on the host of the leader, because only that ends the use of old epochs,
 // versions, keys and volume ids (rule R3).
-func (u *lostDecisionMonitor) problems(leader string, now time.Time) []cluster.ViewProblem {
+func (u *lostDecisionMonitor) problems(v *cluster.View, now time.Time) []cluster.ViewProblem {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(u.aheadSince)), func(id volume.ID) bool { return now.Sub(u.aheadSince[id]) < lostDecisionAfter })
@@ -73,10 +73,10 @@ func (u *lostDecisionMonitor) problems(leader string, now time.Time) []cluster.V
 	}
 	p := errorProblem(decisionsLost, "the masters have lost a part of their state, probably because one was restored from a snapshot: copies of %s are newer than the masters know, the first of volume %d; writes may hang, and file ids may be given out twice",
 		volume.Count(len(ids), "volume"), ids[0])
-	return []cluster.ViewProblem{withRecovery(p, leader)}
+	return []cluster.ViewProblem{withRecovery(p, v)}
 }
 
-func withRecovery(p cluster.ViewProblem, leader string) cluster.ViewProblem {
-	p = withFirstStep(p, "stop weedd on all masters, and move the directory raft away on all but this one (see weedd recover --help)")
-	return withCommand(p, leader, "weedd recover")
+func withRecovery(p cluster.ViewProblem, v *cluster.View) cluster.ViewProblem {
+	p = withFirstStep(p, "%s", howToStopForRecovery(v))
+	return withCommand(p, v.Leader.Address, "weedd recover")
 }

@@ -465,6 +465,12 @@ var volumeCases = []problemCase{
 		l.recoverWithout()
 		return l, nil
 	}},
+	{is: "volumes-unsure", when: "and other masters may have joined", says: "move the directory raft away on all but this one", command: "weedd recover --without b", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.kill("b")
+		l.recoverWithout()
+		return l, nil
+	}},
 	{is: "volumes-unsure", when: "because a copy has failed", says: "may be the only complete one", command: "weedd recover --without b", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")
 		l.end()

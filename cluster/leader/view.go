@@ -105,7 +105,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	troubled := counted.narrow(observed) // observed, usually without the healthy volumes
 	leaderIsNew := now.Sub(t.began) < t.opt.Warmup
 	t.s3Doubts.fillView(&v, troubled)
-	lostDecisions := t.lostDecisions.problems(v.Leader.Address, now)
+	lostDecisions := t.lostDecisions.problems(&v, now)
 	if _, superseded := nodeOfLaterCluster(cat, members); superseded { // takeoverProblems has the advice that helps
 		lostDecisions = nil
 	}

@@ -44,7 +44,8 @@ the volume waits for a better one, or for "weedd promote".
 
 If volume servers are permanently lost too, name them with --without: by an address that
 "weedd status" shows, by host, or by node id. Data that was only on those servers is lost.
-You can run the command again to add another server.
+To add another server later, repeat all steps: masters that have joined meanwhile would
+otherwise undo the second recovery.
 
   1. Run "weedd status" on a surviving master. It shows the nodes that are down.
   2. Choose a surviving master. If there are several, choose the one that was most
