@@ -284,6 +284,10 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	if err != nil {
 		return a, err
 	}
+	if v, err := o.summary(cmd); err == nil && !v.AwaitsReports() && !v.HasRoomWithout(a.Old.Node) {
+		command.Lines(cmd.ErrOrStderr()).Linef("the other disks seem too small for all data, and uploads fail once they are full; "+
+			"add a disk, or interrupt this command and run weedd drain --undo %s", volume.ShellQuote(a.Old.Path))
+	}
 	out, err := o.request(cmd, cluster.Operation{Drain: &cluster.Drain{Node: string(a.Old.Node)}})
 	if err == nil && out.Drain != nil {
 		_, err = o.awaitDrain(ctx, *out.Drain, cmd.ErrOrStderr())

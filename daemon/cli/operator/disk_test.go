@@ -49,7 +49,7 @@ func TestTheRemovalOfAMastersDiskWaitsForTheOtherMastersBeforeAndAfter(t *testin
 	a.Old = a.Disks[0]
 	m := clitest.StartMaster(t)
 	m.Respond(200, cluster.Outcome{Drain: &voting.Drains[0]})
-	m.SetViews([]cluster.View{joining, joining, voting})
+	m.SetViews([]cluster.View{joining, joining, joining, voting})
 	wantVotes := func(when string) {
 		var v cluster.View
 		resp, err := http.Get("http://" + m.Addr + "/cluster/view")
@@ -113,7 +113,7 @@ func TestARemovalSaysWhatItsDrainWaitsFor(t *testing.T) {
 	stuck := moving
 	stuck.Stuck, stuck.Why = 1, "volume 7: no copy in sync can be reached"
 	var views []cluster.View
-	for _, d := range []cluster.ViewDrain{moving, moving, stuck, stuck} { // the first view shows that no volume needs the disk
+	for _, d := range []cluster.ViewDrain{moving, moving, moving, stuck, stuck} { // the first two views are for the checks before the drain
 		views = append(views, cluster.View{Drains: []cluster.ViewDrain{d}})
 	}
 	m, _ := startWithDeadDisk(t, append(views, drainedView(0))...)
@@ -127,7 +127,7 @@ func TestARemovalWaitsForTheRebuildUnlessThatNeedsTheOperator(t *testing.T) {
 	t.Parallel()
 	stuck := cluster.ViewProblem{Type: "repair-stuck", Severity: cluster.SeverityWarn}
 	for _, last := range []cluster.View{drainedView(0), drainedView(1, stuck)} {
-		m, _ := startWithDeadDisk(t, drainedView(2), drainedView(2), drainedView(2), last) // the second view ends the drain
+		m, _ := startWithDeadDisk(t, drainedView(2), drainedView(2), drainedView(2), drainedView(2), last) // the third view ends the drain
 		out, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "--force", "/a")
 		if err != nil || !strings.Contains(said, "waiting until all volumes are rebuilt") || strings.Contains(out, "some volumes lack copies") != (last.Summary.NotWhole > 0) {
 			t.Errorf("with %+v in the end, it prints %q and %q, %v", last.Problems, out, said, err)
