@@ -199,8 +199,9 @@ func adoptionProblem(vol placement.Volume) (cluster.ViewProblem, bool) {
 }
 
 // changedFilesProblems says what to do when another program has written to copies that the
-// cluster counts on, for example after SeaweedFS has run on the files.
-func changedFilesProblems(volumes []placement.Volume) []cluster.ViewProblem {
+// cluster counts on, for example after SeaweedFS has run on the files. Damage near their ends can look the same.
+// A store with S3 must keep its data directory, which has the metadata.
+func changedFilesProblems(volumes []placement.Volume, hasS3 bool) []cluster.ViewProblem {
 	n := 0
 	for _, vol := range volumes {
 		if slices.ContainsFunc(vol.Copies, func(c placement.Copy) bool { return c.Report.Changed && c.Report.State == volume.CopyLost }) {
@@ -210,6 +211,25 @@ func changedFilesProblems(volumes []placement.Volume) []cluster.ViewProblem {
 	if n == 0 {
 		return nil
 	}
-	return []cluster.ViewProblem{warnProblem(filesChanged, "another program, such as SeaweedFS, has written to the files of %s since weedd last ran. To adopt them as they are now: "+
-		"stop weedd on all hosts, move its data directory elsewhere, delete the *.wcopy files next to the volumes, and start weedd again", volume.Count(n, "volume"))}
+	p := warnProblem(filesChanged, "another program, such as SeaweedFS, has written to the files of %s since weedd last ran, or they are damaged", volume.Count(n, "volume"))
+	p.First = saveChangedFiles
+	if !hasS3 {
+		p.First += cluster.Then + "only if SeaweedFS has run on them, adopt them as they are now: " +
+			"stop weedd on all hosts, move its data directory elsewhere, delete the *.wcopy files next to the volumes, and start weedd again"
+	}
+	return []cluster.ViewProblem{p}
+}
+
+const saveChangedFiles = "if no other copy replaces a changed one, save its files with weedd volume export; limit 17 in LIMITS.md says when it can be used again"
+
+// adviseOnChangedFiles puts a step before all advice to give up a volume, while one may have a changed copy that can still be read.
+func adviseOnChangedFiles(problems []cluster.ViewProblem) {
+	if !slices.ContainsFunc(problems, func(p cluster.ViewProblem) bool { return problemType(p.Type) == filesChanged }) {
+		return
+	}
+	for i, p := range problems {
+		if givesUpCopies(p) {
+			problems[i].First = saveChangedFiles + cluster.Then + p.First
+		}
+	}
 }

@@ -341,3 +341,15 @@ func problemTypes(t *testing.T) (types []string) {
 	}
 	return types
 }
+
+func TestAChangedCopyCostsNeitherItsFilesNorTheMetadata(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "a")
+		l.setS3(wholeS3())
+		l.reportsCopies("a", func(c *volume.CopyReport) { c.State, c.Changed = volume.CopyLost, true })
+		l.seesAdvice("volume-unreadable", "if no other copy replaces a changed one, save its files", true)
+		if problems := l.view().Problems; advises("move its data directory")(problems) {
+			t.Errorf("a store with S3 is told: %+v", problems)
+		}
+	})
+}

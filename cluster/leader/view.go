@@ -114,7 +114,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		lostDecisions, clockProblems(&v, names), stalledCopying, counted.singleHost.problems(observed, v.S3),
 		adv.volumeProblems(troubled), forkProblems(troubled), t.restores.problems(troubled, now), t.rewriteProblems(troubled, &adv),
 		foreignProblems(foreign), foreignShardProblems(foreignStrays(cat, observed), adv.alive, t.opt.Placement),
-		retypedProblems(troubled), changedFilesProblems(troubled.Volumes), t.unreportedProblems(&v, cat, now),
+		retypedProblems(troubled), changedFilesProblems(troubled.Volumes, v.S3 != nil), t.unreportedProblems(&v, cat, now),
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
 		wrongKey.problems(), noKeyProblems(t.opt.AdmitsAnyNode), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members, &v),
 		loneWriteProblems(members, troubled, &v), noRoom, t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
@@ -123,6 +123,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted.singleHost)
 	v.OutOfReach = adv.findOutOfReach(troubled)
 	adviseOnOutOfReach(&v)
+	adviseOnChangedFiles(v.Problems)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())
 	for _, i := range counted.repaired {
@@ -324,7 +325,7 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 		return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, ids)) // the entry forgets a holder once it is replaced
 	}
 	p.What += "; /admin/scrub on that node has the details"
-	p = withFirstStep(p, "delete the files that it names, or upload them again")
+	p = withFirstStep(p, "delete the files that it names, or upload them again; if it names none, see limit 17 in LIMITS.md")
 	return []cluster.ViewProblem{withCommand(p, a.url(node), "weedd volume check --server", a.url(node), "--volume", r.Volume.String())}
 }
 
