@@ -131,7 +131,7 @@ func adviseOnTakeover(p cluster.ViewProblem, cat *catalog.Catalog, view placemen
 	case len(plan.Waits) > 0 && shown.IsOnlyDisks() && shown.AwaitsReports():
 		p = withFirstStep(p, "wait until all disks have reported their volumes, and see the status again")
 	case len(plan.Waits) > 0 && shown.IsOnlyDisks():
-		p = withFirstStep(p, "bring back the missing disks, and see the status again; go on only if they are permanently lost (%s)", plan.Waits[0])
+		p = withFirstStep(p, "bring back the missing disks, and see the status again; go on only if they are permanently lost (%s); in the command, the path of a new disk stands for the one that it has replaced", plan.Waits[0])
 		return withCommand(p, "", "weedd takeover --without", lostDisks(shown.Disks))
 	case len(plan.Waits) > 0:
 		p = withFirstStep(p, "bring back the missing disks, or name their hosts with --without (%s)", plan.Waits[0])

@@ -14,9 +14,9 @@ func TestMinIOsCommandLinesThatCannotRunSayWhatToDo(t *testing.T) {
 	dir := t.TempDir()
 	for line, want := range map[string]string{
 		"server":                                   "DIR is missing",
-		"server DIR --quiet --json --anonymous":    "a new store needs a key",
-		"minio server --console-address :9001 DIR": "a new store needs a key",
-		"server DIR/1 DIR/2":                       "the store needs a key",
+		"server DIR --quiet --json --anonymous":    "a new store needs an access key",
+		"minio server --console-address :9001 DIR": "a new store needs an access key",
+		"server DIR/1 DIR/2":                       "the store needs an access key",
 		"server DIR -S /certs":                     "set WEEDD_TLS_CERT",
 		"server DIR --ftp=address=:8021":           "serves no FTP",
 	} {

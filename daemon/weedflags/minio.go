@@ -66,7 +66,7 @@ func (h host) parseMinIODisks() (*Start, error) {
 	}
 	t.translateMinIO()
 	if !config.DeclaresKey(h.env) {
-		t.faults.add(cmp.Or(config.VariableWithoutKey(h.env), "MINIO_ROOT_USER"), "the store needs a key, %s", noDefaultKey)
+		t.faults.add(cmp.Or(config.VariableWithoutKey(h.env), "MINIO_ROOT_USER"), "the store needs an access key, %s", noDefaultKey)
 	}
 	if err := t.faults.err(); err != nil {
 		return nil, err

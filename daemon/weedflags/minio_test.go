@@ -89,7 +89,7 @@ func TestSeveralDirectoriesMakeAStoreWithS3AloneOnDisks(t *testing.T) {
 	if !cfg.Access.S3Only || !cfg.S3.Admin || cfg.S3.AccessKey != "root" || !cfg.Master.RequireTwoCopies || cfg.Master.DefaultReplication.Copies() != 2 {
 		t.Errorf("%+v", cfg)
 	}
-	if _, err := parseLine(h, "server /data{1...4}"); err == nil || !strings.Contains(err.Error(), "needs a key") {
+	if _, err := parseLine(h, "server /data{1...4}"); err == nil || !strings.Contains(err.Error(), "needs an access key") {
 		t.Errorf("without a key: %v", err)
 	}
 }

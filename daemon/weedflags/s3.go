@@ -77,7 +77,7 @@ func (t *translation) checkVolume(isNew bool) error {
 		f.add(dir, "belongs to a node that `weedd run` started; continue with that command, or use another directory")
 	}
 	if meant := config.VariableWithoutKey(t.env); !config.DeclaresKey(t.env) && (meant != "" || t.minio != nil) {
-		f.add(cmp.Or(meant, "MINIO_ROOT_USER"), "a new store needs a key, %s", noDefaultKey)
+		f.add(cmp.Or(meant, "MINIO_ROOT_USER"), "a new store needs an access key, %s", noDefaultKey)
 	}
 	return f.err()
 }

@@ -172,7 +172,7 @@ func TestANewVolumeThatIsAskedForS3IsNeverOpen(t *testing.T) {
 
 func TestANewVolumeThatCannotServeS3IsRefused(t *testing.T) {
 	t.Parallel()
-	const noKey = "a new store needs a key"
+	const noKey = "a new store needs an access key"
 	for _, c := range []struct{ line, env, file, want string }{
 		{imageCommand, "MINIO_ROOT_USER= MINIO_ROOT_PASSWORD=", "", noKey},
 		{imageCommand, "WEEDD_S3_ACCESS_KEY=", "", noKey},

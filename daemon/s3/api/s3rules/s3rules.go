@@ -1,4 +1,4 @@
-// Package s3rules defines the rules that S3 has for tags, CORS or lifecycles. It checks them, and computes when a
+// Package s3rules defines the rules that S3 has for tags, CORS and lifecycles. It checks them, and computes when a
 // lifecycle rule deletes something. Its structs are stored in the rows of package metadata, whose Apply depends on it.
 package s3rules
 

@@ -29,9 +29,9 @@ const (
 
 var (
 	// errNotLeader means that a request has reached no leader, and so no log.
-	errNotLeader     = volume.FromCode(volume.Code(volume.ErrNotLeader), "they have no leader; a majority of the masters must run and reach each other")
-	errNotReady      = volume.FromCode(volume.Code(volume.ErrNotLeader), "their new leader has not applied its log yet")
-	errLeaderChanged = fmt.Errorf("%w: their leader changed during the request", volume.ErrUnavailable)
+	errNotLeader     = volume.FromCode(volume.Code(volume.ErrNotLeader), "it has no leader; a majority of the masters must run and reach each other")
+	errNotReady      = volume.FromCode(volume.Code(volume.ErrNotLeader), "its new leader has not applied its log yet")
+	errLeaderChanged = fmt.Errorf("%w: its leader changed during the request", volume.ErrUnavailable)
 	errSilent        = errors.New("no response")
 )
 
