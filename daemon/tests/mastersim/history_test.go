@@ -181,8 +181,9 @@ func (h *history) assigned(who string, id volume.FileID) {
 // ending is when a client was told that a volume is deleted, and which nodes were away
 // then.
 type ending struct {
-	at   time.Time
-	away []string
+	asked time.Time
+	at    time.Time
+	away  []string
 }
 
 // of returns the volumes of a collection.
@@ -197,23 +198,23 @@ func (h *history) of(collection string) (ids []volume.ID) {
 }
 
 // end records that a client was told that volumes are deleted.
-func (h *history) end(ids []volume.ID, away []string) {
+func (h *history) end(ids []volume.ID, asked time.Time, away []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, id := range ids {
 		if _, again := h.ended[id]; !again {
-			h.ended[id] = ending{time.Now(), away}
+			h.ended[id] = ending{asked, time.Now(), away}
 		}
 	}
 	h.acks["ends"]++
 }
 
 // uses records that a node uses a volume for a request. since is when the node was
-// started, came when the request arrived.
+// started, came when the request arrived. A restart may forget a deletion that the node has confirmed (limit 20).
 func (h *history) uses(node string, since, came time.Time, id volume.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if e, ok := h.ended[id]; ok && came.After(e.at) && !since.After(e.at) && !slices.Contains(e.away, node) && !h.wasRestoredLocked(id) {
+	if e, ok := h.ended[id]; ok && came.After(e.at) && !since.After(e.asked) && !slices.Contains(e.away, node) && !h.wasRestoredLocked(id) {
 		h.failLocked("%s goes by volume %d, whose end was answered %v ago with %v away", node, id, came.Sub(e.at), e.away)
 	}
 }

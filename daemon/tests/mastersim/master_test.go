@@ -536,10 +536,10 @@ func (c caller) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.
 }
 
 func (c caller) DeleteCollection(ctx context.Context, name string) (away []string, err error) {
-	ids := c.w.of(name)
+	ids, asked := c.w.of(name), time.Now()
 	away, err = atLeader(ctx, c.run, func(ctx context.Context, r *run) ([]string, error) { return r.leader.DeleteCollection(ctx, name) })
 	if err == nil {
-		c.w.end(ids, away)
+		c.w.end(ids, asked, away)
 	}
 	return away, err
 }
