@@ -115,7 +115,8 @@ func (d *Daemon) openAdminToken() {
 	if d.opts.HostDisks != nil && RuntimeDir() != "" { // the supervisor has written it there, for all its nodes
 		return
 	}
-	if err := admintoken.Write(path, token); err != nil { // a full disk must not keep the node down
+	err := admintoken.Write(path, token)
+	if kept, _ := admintoken.Read(path); err != nil && kept != token { // a full disk must not keep the node down
 		d.log.Error("cannot write the admin's token; commands on this host may be refused", "err", err)
 	}
 }

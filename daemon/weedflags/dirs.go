@@ -191,12 +191,15 @@ func (s *Start) Prepare() error {
 	return nil
 }
 
-// writeState writes a file in State that only this user can read.
+// writeState writes a file in State that only this user can read. It leaves one that is right, because the disk may be full.
 func (s *Start) writeState(name, text string) error {
 	if err := os.MkdirAll(s.State, 0o750); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
 	path := filepath.Join(s.State, name)
+	if isPrivateWith(path, text) {
+		return nil
+	}
 	f, err := os.CreateTemp(s.State, name+".*") // mode 0600
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
@@ -211,4 +214,14 @@ func (s *Start) writeState(name, text string) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
+}
+
+// isPrivateWith reports whether path is a file of mode 0600 with that text.
+func isPrivateWith(path, text string) bool {
+	info, err := os.Lstat(path)
+	if err != nil || info.Mode() != 0o600 {
+		return false
+	}
+	has, err := os.ReadFile(path)
+	return err == nil && string(has) == text
 }

@@ -57,3 +57,20 @@ func TestPortsAreKept(t *testing.T) {
 		t.Errorf("a file that says something else: %v", err)
 	}
 }
+
+// The disk may be full.
+func TestASecondStartWritesNoState(t *testing.T) {
+	t.Parallel()
+	s, _ := load(t, newHost(t), "volume -dir=a")
+	save := func() os.FileInfo {
+		err := s.SavePorts()
+		info, statErr := os.Stat(s.State + "/ports")
+		if err != nil || statErr != nil {
+			t.Fatal(err, statErr)
+		}
+		return info
+	}
+	if first := save(); !os.SameFile(first, save()) {
+		t.Error("the file was written again")
+	}
+}
