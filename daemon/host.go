@@ -35,7 +35,8 @@ func (d *Daemon) MastersElsewhere() (addresses []string) {
 }
 
 // FinishRequests takes the place of the planned stop if all nodes of the cluster stop together. It lets the clients
-// finish, and goes on serving the other nodes, whose clients need it. Once all have done so, end Run with ErrKilled.
+// finish, and goes on serving the other nodes, whose clients need it. Once all have done so, call StopDeciding on all, and then
+// end Run with ErrKilled.
 func (d *Daemon) FinishRequests() {
 	limit := time.Duration(d.stopLimit.Load())
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
@@ -51,6 +52,14 @@ func (d *Daemon) FinishRequests() {
 		}
 	}
 	wg.Wait()
+}
+
+// StopDeciding keeps the node's master from reacting to the end of other nodes. A leader that outlived one of them would take
+// its copies out of sync, and the loss of another disk before the next start would then leave their volumes unreadable.
+func (d *Daemon) StopDeciding() {
+	if d.master != nil {
+		d.master.StopDeciding()
+	}
 }
 
 // LeadsMetadata reports whether the node led the metadata of S3 a few seconds ago.

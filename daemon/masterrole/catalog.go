@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weedd/cluster"
@@ -123,14 +124,21 @@ func (r *catalogMachine) Version() uint8 {
 // catalogLog proposes commands to the group and returns their results.
 type catalogLog struct {
 	*catalogMachine
-	group *consensus.Group
+	group    *consensus.Group
+	isClosed *atomic.Bool // see Role.StopDeciding
 }
+
+// StopDeciding makes this master refuse all further changes of the catalog, as if it did not lead.
+func (m *Role) StopDeciding() { m.log.isClosed.Store(true) }
 
 // Applied implements leader.Log.
 func (l catalogLog) Applied() uint64 { return l.group.Applied() }
 
 // Propose returns once cmd is applied here.
 func (l catalogLog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
+	if l.isClosed.Load() {
+		return catalog.Result{}, &cluster.NotLeaderError{}
+	}
 	if err := cluster.CheckWayBack(ctx, l.Version(), cmd.Version()); err != nil {
 		return catalog.Result{}, cmp.Or(l.Allows(cmd.Version()), err) // an older master makes a warning needless
 	}

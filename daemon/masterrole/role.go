@@ -178,7 +178,7 @@ func (m *Role) openRaft() (err error) {
 	if m.group, err = consensus.Open(o); err != nil {
 		return fmt.Errorf("open raft: %w", cmp.Or(m.data.whyStopped(), err))
 	}
-	m.log = catalogLog{m.data, m.group}
+	m.log = catalogLog{m.data, m.group, new(atomic.Bool)}
 	m.mesh.SetSelf(func(n *cluster.Node) { n.RaftID = m.group.RaftID() })
 	return nil
 }

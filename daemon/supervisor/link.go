@@ -43,6 +43,7 @@ type stage int
 const (
 	serving   stage = iota
 	finishing       // let the clients finish
+	settling        // let the masters decide nothing more
 	ending
 )
 
@@ -55,7 +56,7 @@ type report struct {
 	Runs     bool // its node takes connections
 	IsMaster bool
 	Ready    bool
-	Finished bool   // with its clients, in the stage finishing
+	Finished stage  // the last that its node has completed
 	Trouble  string // why its node does not use the disk
 	Failure  string // why its node ends
 

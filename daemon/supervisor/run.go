@@ -21,7 +21,7 @@ import (
 type run struct {
 	work   *work
 	last   order         // the last whose configuration the node has applied
-	stages latest[stage] // finishing and then ending if the host stops; only ending if this node alone does
+	stages latest[stage] // all in turn if the host stops; only ending if this node alone does
 }
 
 // start opens and runs the node of an order.
@@ -60,12 +60,17 @@ func (r *run) serve(o order, options daemon.Options) error {
 // nil, and the node hands its work over to them. If the whole cluster stops, the node lets its clients finish, and serves
 // the other nodes until theirs have finished too.
 func (r *run) awaitEnd(node *daemon.Daemon) error {
-	if <-r.stages == ending || node.KnowsOtherHosts() {
+	s := <-r.stages
+	if s == ending || node.KnowsOtherHosts() {
 		return nil
 	}
 	node.FinishRequests()
-	r.work.change(func() { r.work.report.Finished = true })
-	for <-r.stages != ending {
+	r.work.change(func() { r.work.report.Finished = finishing })
+	for ; s != ending; s = <-r.stages {
+		if s == settling {
+			node.StopDeciding()
+			r.work.change(func() { r.work.report.Finished = settling })
+		}
 	}
 	return daemon.ErrKilled
 }

@@ -372,8 +372,10 @@ func (s *supervisor) stop() {
 		}
 	}
 	defer time.AfterFunc(min(delay, limit/2), s.closePorts).Stop()
-	s.change(func() { s.stage = finishing })
-	_ = s.await(ctx, allHave(func(w *worker) bool { return w.report.Finished || !w.report.Runs }))
+	for _, next := range []stage{finishing, settling} {
+		s.change(func() { s.stage = next })
+		_ = s.await(ctx, allHave(func(w *worker) bool { return w.report.Finished == next || !w.report.Runs }))
+	}
 	s.change(func() { s.stage = ending })
 	_ = s.await(ctx, allHave(func(*worker) bool { return false }))
 	s.change(func() {

@@ -40,6 +40,7 @@ var adviceStories = map[string]func(*patient){
 	"the older given-up master is named":        olderMasterIsRefused,
 	"a master is lost, and another is damaged":  lostAndDamaged,
 	"one of two replaced disks is damaged":      damagedCopyIsLeft,
+	"a stop leaves all copies in sync":          stopKeepsCopies,
 	"only lost masters knew a volume":           unknownVolumeReturns,
 	"a disk is replaced after a recovery":       replacedAfterRecovery,
 	"all disks are lost":                        allDisksLost,
@@ -712,6 +713,25 @@ func onlyCopyReturns(p *patient) {
 	}
 	p.isNotTold("weedd disk rescue")
 	p.refuses("is not known to have data", "disk", "rescue", p.disk(9), "--master", p.master())
+}
+
+// The nodes end in any order, so the story takes several stops.
+func stopKeepsCopies(p *patient) {
+	p.begin(5, true)
+	_, holders := p.holders()
+	for range 4 {
+		shelves := p.loseTogether(holders...)
+		p.told("0 of 2 copies available")
+		for _, vol := range p.status().Volumes {
+			if len(vol.Entry.InSync) != 2 {
+				p.t.Errorf("after a stop: %+v", vol.Entry)
+			}
+		}
+		for i, path := range holders {
+			p.plug(shelves[i], path)
+		}
+		p.isWell()
+	}
 }
 
 func damagedCopyIsLeft(p *patient) {
