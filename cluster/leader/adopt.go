@@ -224,12 +224,7 @@ const saveChangedFiles = "if no other copy replaces a changed one, save its file
 
 // adviseOnChangedFiles puts a step before all advice to give up a volume, while one may have a changed copy that can still be read.
 func adviseOnChangedFiles(problems []cluster.ViewProblem) {
-	if !slices.ContainsFunc(problems, func(p cluster.ViewProblem) bool { return problemType(p.Type) == filesChanged }) {
-		return
-	}
-	for i, p := range problems {
-		if givesUpCopies(p) {
-			problems[i].First = saveChangedFiles + cluster.Then + p.First
-		}
+	if slices.ContainsFunc(problems, func(p cluster.ViewProblem) bool { return problemType(p.Type) == filesChanged }) {
+		precedeGivingUp(problems, saveChangedFiles)
 	}
 }

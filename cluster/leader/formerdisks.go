@@ -26,6 +26,7 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 		replaceGivingUp(others, "wait: it is not known yet whether a disk that was replaced or removed has this data")
 		return nil
 	}
+	a.adviseOnCopiesOfShards(others)
 	v.Disks.Former = a.neededCopies(v.Disks.Former)
 	isOutdated := func(c cluster.FormerCopy) bool { return c.Outdated }
 	if len(v.Disks.Faulty()) > 0 && slices.ContainsFunc(v.Disks.Former, isOutdated) { // taking it is final, and a faulty disk may have a newer one
@@ -41,6 +42,29 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 		}
 	}
 	return problems
+}
+
+// adviseOnCopiesOfShards names the disks with a whole copy of a volume that has too few shards. No rescue can put that into use.
+func (a *adviser) adviseOnCopiesOfShards(problems []cluster.ViewProblem) {
+	isNamed := map[string]bool{}
+	for _, c := range a.view.Disks.Former {
+		vol := findVolume(a.observed, c.Volume)
+		if vol == nil || vol.Entry.Coding == nil || c.Shards.Data > 0 || isNamed[c.Path] || !a.alive.show(vol).IsUnreadable() {
+			continue
+		}
+		isNamed[c.Path] = true
+		precedeGivingUp(problems, fmt.Sprintf("keep %s: it has files from before their volumes went into shards, which cannot be rescued, but %s",
+			c.Path, howToExport(cluster.HostDisk{Path: c.Path})))
+	}
+}
+
+// precedeGivingUp puts a step before all advice to forget a volume, or to go on with a copy that lacks data.
+func precedeGivingUp(problems []cluster.ViewProblem, step string) {
+	for i, p := range problems {
+		if givesUpCopies(p) {
+			problems[i].First = step + cluster.Then + p.First
+		}
+	}
 }
 
 // replaceGivingUp puts a step in the place of all advice to forget a volume, or to go on with a copy that lacks data.

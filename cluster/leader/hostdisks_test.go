@@ -443,3 +443,14 @@ func TestAFullDiskBesideALostOneRefusesUploads(t *testing.T) {
 		l.sees("one is not", isRefused)
 	})
 }
+
+func TestAFormerWholeCopyIsNamedBeforeItsShardsAreForgotten(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := coded(t)
+		l.addDisk("a", false)
+		l.kill("b")
+		l.kill("c")
+		l.mountFormer(cluster.FormerCopy{Path: "/mnt/old", Volume: l.view().Volumes[0].Entry.Volume, Copy: 77, Size: 500})
+		l.sees("its files are to be exported", advises("keep /mnt/old: it has files from before"))
+	})
+}

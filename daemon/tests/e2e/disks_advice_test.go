@@ -74,6 +74,7 @@ var adviceElsewhere = map[string]string{
 	" can be read, and may have this data":         "TestNoVolumeIsToBeForgottenWhileAFaultyDiskCanBeRead",
 	"if the command refuses, add --force":          "TestADiskWithTheLastCopyIsNotToBeRemoved",
 	"first bring back or replace each faulty disk": "TestWhatAFormerDiskIsNeededFor",
+	"keep %s: it has files from before":            "TestAFormerWholeCopyIsNamedBeforeItsShardsAreForgotten",
 	// These only say to wait, and last too short a time.
 	"wait: weedd starts it by itself": "TestEveryProblemEndsAsItSays",
 	"wait: it is not known yet":       "TestWhatAFormerDiskIsNeededFor",
