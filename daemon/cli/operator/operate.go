@@ -361,9 +361,9 @@ built remains. The cluster never promotes such a copy automatically, however lit
 lacks, so the volume waits until you do.
 
 New copies are built from the promoted one. Any data that it lacks is lost. If a lost
-copy returns later, it is not used: its files are set aside on its host, where
-"weedd volume export" can read them. The command is refused while a copy with the whole
-volume is available.
+copy returns later, it is not used: its files are set aside on its host, or only its newer
+writes are kept there, for a week. "weedd events" then says where, and "weedd volume export"
+reads them. The command is refused while a copy with the whole volume is available.
 
 Without --yes, only print what would be lost, including the objects of S3.` + adminHelp + exitCodesHelp,
 		Example: `  weedd explain 7

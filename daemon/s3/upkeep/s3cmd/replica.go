@@ -143,7 +143,7 @@ func findConflicts(cmd *cobra.Command, c *admin.Cluster, target string) ([]secon
 
 func conflictTable(conflicts []secondsite.Conflict, target string) string {
 	if len(conflicts) == 0 {
-		return "no key has a conflict\n"
+		return "no object has a conflict\n"
 	}
 	var b strings.Builder
 	table := command.NewTable(&b)
