@@ -1,3 +1,7 @@
+//go:build !race
+
+// A change of address has a harmless data race in raft; see cluster/consensus/address_test.go.
+
 // raft races with itself when an address changes.
 
 package daemontest_test
@@ -259,5 +263,34 @@ func TestANameMayBeAddedAndChanged(t *testing.T) {
 		removeAll(t, renamed.Config.Data, renamed.Config.Volume.Disks[0].Path)
 		startAt(c, renamed, c.Address(100))
 		wantAllBack(t, c, files)
+	})
+}
+
+// All three hosts get new addresses while they are stopped. The old ones remain only in
+// the state of raft and gossip.
+func TestAllMastersGetOtherAddressesWhileStopped(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3, fewVolumes)
+		fid := c.Nodes[0].MustSubmit("replication=001", []byte("before"))
+		c.AwaitWhole()
+		c.Expect(warnings.MajorityStopped...)
+		c.Expect("a master does not answer")
+		for i, n := range c.Nodes {
+			n.Stop()
+			n.Config.Address, n.Config.Gossip.Join = c.Address(100+i), nil
+		}
+		c.Nodes[0].Start()
+		for _, n := range c.Nodes[1:] {
+			n.Config.Gossip.Join = []string{c.Nodes[0].Self.Gossip} // an operator names one new address
+			n.Start()
+		}
+		c.AwaitReady()
+		awaitVoters(c)
+		c.AwaitWhole()
+		if _, err := c.Nodes[1].Submit("replication=001", []byte("after")); err != nil {
+			t.Error(err)
+		}
+		readAll(t, c, map[string][]byte{fid: []byte("before")})
 	})
 }

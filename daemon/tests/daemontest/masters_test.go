@@ -80,35 +80,6 @@ func TestMastersComeAndGo(t *testing.T) {
 	})
 }
 
-// All three hosts get new addresses while they are stopped. The old ones remain only in
-// the state of raft and gossip.
-func TestAllMastersGetOtherAddressesWhileStopped(t *testing.T) {
-	t.Parallel()
-	daemontest.Run(t, func(t *testing.T) {
-		c := daemontest.Start(t, 3, fewVolumes)
-		fid := c.Nodes[0].MustSubmit("replication=001", []byte("before"))
-		c.AwaitWhole()
-		c.Expect(warnings.MajorityStopped...)
-		c.Expect("a master does not answer")
-		for i, n := range c.Nodes {
-			n.Stop()
-			n.Config.Address, n.Config.Gossip.Join = c.Address(100+i), nil
-		}
-		c.Nodes[0].Start()
-		for _, n := range c.Nodes[1:] {
-			n.Config.Gossip.Join = []string{c.Nodes[0].Self.Gossip} // an operator names one new address
-			n.Start()
-		}
-		c.AwaitReady()
-		awaitVoters(c)
-		c.AwaitWhole()
-		if _, err := c.Nodes[1].Submit("replication=001", []byte("after")); err != nil {
-			t.Error(err)
-		}
-		readAll(t, c, map[string][]byte{fid: []byte("before")})
-	})
-}
-
 // One host loses all its data and returns as another node, configured to found a cluster
 // alone. The others know its public port, and call it in time. Another host has damaged
 // raft files. Both become masters again automatically, and the copies of the first are
