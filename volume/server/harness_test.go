@@ -209,10 +209,11 @@ func (c *cluster) halt(id volume.NodeID) {
 func (c *cluster) kill(id volume.NodeID, killed chan struct{}) *faultfs.FS {
 	n := c.node(id)
 	fs := n.fs.Kill()
-	close(killed)
 	c.mu.Lock()
+	c.homes[id] = c.homes[id].Kill() // or its ledger would record a planned stop
 	n.down = true
 	c.mu.Unlock()
+	close(killed)
 	n.run()
 	_ = errors.Join(n.Close(), n.conns.Close(), n.disk.Close()) // its disk is gone
 	return fs
