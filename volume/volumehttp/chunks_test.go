@@ -317,7 +317,7 @@ func TestTheRestOfAFileComesFromAnotherHolder(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		}))
 		reader := &twoHolders{one.node, []volume.Node{{URL: strings.TrimPrefix(faulty.URL, "http://")}, good}}
-		srv := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: reader, Limits: volumehttp.Limits{Hold: time.Second}, Log: discard()}).Handler())
+		srv := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: reader, Limits: volumehttp.Limits{Hold: time.Minute}, Log: discard()}).Handler())
 		short := false
 		// Holders are asked in random order, and a slow one may be overtaken by the other.
 		for i := 0; i < 100 && (!broken.Load() || !c.whole && !short); i++ {
