@@ -102,7 +102,7 @@ for a wrong command line.`,
 
   # after files were deleted by mistake:
   weedd restore /mnt/backup 3,01637037d6
-  weedd ls photos --backup /mnt/backup --at 2d --name '*.jpg' | weedd restore /mnt/backup -
+  weedd ls photos --backup /mnt/backup --at 2d | weedd restore /mnt/backup - --at 2d
 
   # a bucket, a prefix and an object of S3:
   weedd restore /mnt/backup s3://photos

@@ -187,7 +187,7 @@ func (r volumesReport) print(p linePrinter, opt restoreOptions, advise func(word
 	if inUse := r.inState(restore.VolumeInUse); len(inUse) > 0 {
 		p.linef("in use and left alone: %s", nameVolumes(inUse))
 		p.linef("  files that were deleted from a volume in use return only when they are named:")
-		p.linef("  weedd ls COLLECTION --backup %s --at TIME | %s", opt.quotedDir(), advise("restore", opt.dir, "-"))
+		p.linef("  weedd ls COLLECTION --backup %s --at TIME | %s", opt.quotedDir(), advise("restore", opt.dir, "-", "--at", "TIME"))
 	}
 	unproven := 0
 	for _, v := range r.Volumes {
