@@ -53,7 +53,11 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 		p = warnProblem(targetBucketGone, "%s has lost its source: that bucket was deleted, and a new bucket of the same name would not be copied", t.Title())
 		return withCommand(p, "", "weedd s3 target remove", t.Name), true
 	case t.Paused == cluster.PausedByOperator:
-		return withCommand(infoProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused), "", "weedd s3 target resume", t.Name), true
+		p = infoProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
+		if t.Bucket != "" {
+			p = withFirstStep(p, "if clients have written to a mirror, copy their changes back, because resuming undoes them")
+		}
+		return withCommand(p, "", "weedd s3 target resume", t.Name), true
 	case t.Paused != "":
 		p = warnProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
 		p = withFirstStep(p, "make sure that it should get this cluster's changes")

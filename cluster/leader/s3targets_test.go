@@ -14,7 +14,7 @@ var targetCases = []problemCase{
 	{is: "target-behind", says: "mirror far of bucket photos is 5m0s behind", cause: withS3(withTarget(cluster.S3Target{Backlog: 1, OldestSeconds: 300}))},
 	{is: "target-rejects", says: "too long", cause: withS3(withTarget(cluster.S3Target{OldestSeconds: 300, S3Delivery: cluster.S3Delivery{Rejected: 1, LastError: "too long"}}))},
 	{is: "target-dropped", says: "never get 7 events", command: "weedd s3 target resume far", cause: endedByCommand(withTarget(cluster.S3Target{Dropped: 7}))},
-	{is: "target-paused", command: "weedd s3 target resume far", cause: endedByCommand(withTarget(cluster.S3Target{Paused: cluster.PausedByOperator}))},
+	{is: "target-paused", says: "resuming undoes them", command: "weedd s3 target resume far", cause: endedByCommand(withTarget(cluster.S3Target{Paused: cluster.PausedByOperator}))},
 	{is: "target-paused", when: "after a restore", says: "may have newer objects", command: "weedd s3 target resume far", cause: endedByCommand(withTarget(cluster.S3Target{Paused: "after a restore"}))},
 	{is: "target-secret", says: "give the secret again", cause: withS3(withTarget(cluster.S3Target{S3Delivery: cluster.S3Delivery{SecretUnopened: true, FailingSeconds: 60}}))},
 	{is: "target-bucket-gone", command: "weedd s3 target remove far", cause: endedByCommand(withTarget(cluster.S3Target{BucketGone: true}))},

@@ -84,7 +84,7 @@ func (o *compareOptions) run(cmd *cobra.Command, c *admin.Cluster, name string) 
 	case found.Lacking == 0:
 		return nil
 	case found.Target.Paused != "":
-		return fmt.Errorf("%s, and is paused; this sends what it lacks:\n  %s", lacks, o.cluster.CommandLine(cmd, "s3", "target", "resume", name))
+		return fmt.Errorf("%s, and is paused; this sends what it lacks, and overwrites what clients have changed at a mirror:\n  %s", lacks, o.cluster.CommandLine(cmd, "s3", "target", "resume", name))
 	case !o.heal:
 		return fmt.Errorf("%s, with a backlog of %d; this sends what it lacks:\n  %s",
 			lacks, found.Target.Backlog, o.cluster.CommandLine(cmd, "s3", "target", "compare", name, "--heal"))
