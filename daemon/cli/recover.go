@@ -33,6 +33,7 @@ func newRecoverCommand() *cobra.Command {
 		Use:   "recover",
 		Short: "Recover the cluster from one master after losing the majority",
 		Long: `Make the master on this host the only master of its cluster. Its daemon must be stopped.
+Run the command as the daemon's user, who cannot read the files that root would write.
 
 Use this only if a majority of the masters is permanently lost, so that no leader can be
 elected. If their disks may still come back, wait for them instead: then nothing is lost.
@@ -83,7 +84,7 @@ hosts with their disks as they are, and run "weedd takeover" instead of this com
 
 Exit codes: 0 on success, 1 on failure (the error says if anything was changed), 2 if the
 command line or the configuration is invalid, or --yes is missing.`,
-		Example: `  systemctl stop weedd && weedd recover --yes && systemctl start weedd
+		Example: `  systemctl stop weedd && runuser -u weedd -- weedd recover --yes && systemctl start weedd
   weedd recover --yes --without 192.168.100.172:8080,192.168.100.2:8080
   weedd recover --config /etc/weedd/weedd.toml --yes --json
   weedd recover --names
