@@ -70,8 +70,13 @@ func coding(t *testing.T, binary string) {
 		e := v.Entry.Coding
 		return e != nil && e.Stage == volume.CodingBegun && c.Report.Shards.Here&e.Shards(c.Report.Copy) == 0
 	}))
+	isDone := map[volume.ID]bool{}
 	restart(victim(t, nodes, "gives the beginning of a volume up", func(v cluster.ViewVolume, _ cluster.ViewCopy, n *node) bool {
-		return v.Entry.Coding != nil && v.Entry.Coding.Stage == volume.CodingDone && fileOf(n, v, ".dat") != ""
+		if v.Entry.Coding == nil || v.Entry.Coding.Stage != volume.CodingDone {
+			return false
+		}
+		isDone[v.Entry.Volume] = true
+		return fileOf(n, v, ".dat") != "" || len(isDone) == len(all) // that step takes 0.1 s, and may fall between two views for all
 	}))
 	coded := awaitCoded(t, nodes[0], len(all), nodes)
 	forgetBit(t, coded[0], nodes)

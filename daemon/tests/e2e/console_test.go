@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/base/testkit"
 )
 
@@ -40,6 +41,7 @@ func consoleScenario(t *testing.T, binary string) {
 	}
 	runScript(t, "testdata/files/scenario.js", setup)
 	behind.logs.Expect("response interrupted") // an archive breaks off at an object that a policy denies
+	behind.logs.Expect(warnings.TargetAway...) // a webhook answers 503
 	runScript(t, "testdata/files/console.js", setup)
 	t.Run("Firefox", func(t *testing.T) {
 		setup["firefox"] = requireFirefox(t)

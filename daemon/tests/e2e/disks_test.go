@@ -6,11 +6,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -196,6 +198,8 @@ func (l *ledger) readAny(ctx context.Context) error {
 	return l.read(ctx, stored[rand.IntN(len(stored))])
 }
 
+var errBrokenOff = errors.New("its download has broken off")
+
 func (l *ledger) read(ctx context.Context, number int) error {
 	key, want := ledgerObject(number)
 	out, err := l.client.GetObject(ctx, &s3.GetObjectInput{Bucket: new("ledger"), Key: key})
@@ -203,7 +207,11 @@ func (l *ledger) read(ctx context.Context, number int) error {
 		return fmt.Errorf("%s: %w", *key, err)
 	}
 	defer out.Body.Close()
-	if got, err := io.ReadAll(out.Body); err != nil || !bytes.Equal(got, want) {
+	got, err := io.ReadAll(out.Body)
+	if err != nil && len(got) < len(want) && bytes.HasPrefix(want, got) {
+		return fmt.Errorf("%s: %w: %w", *key, errBrokenOff, err)
+	}
+	if err != nil || !bytes.Equal(got, want) {
 		return fmt.Errorf("%s has %d bytes that are not its %d: %v", *key, len(got), len(want), err)
 	}
 	return nil
@@ -252,6 +260,10 @@ func severalDisks(t *testing.T, binary string) {
 	mkdir(t, h.disk(2)) // as a mount point without its disk
 	h.awaitState(h.disk(2), cluster.DiskMissing)
 	l.await(100)
+	isOther := func(err error) bool { return !errors.Is(err, errBrokenOff) } // limit 20: the lost disk's node may have been sending it
+	if failures, _ := l.interval(); slices.ContainsFunc(failures, isOther) {
+		t.Errorf("requests failed: %v", failures)
+	}
 	if names, _ := os.ReadDir(h.disk(2)); len(names) > 0 {
 		t.Fatalf("the empty mount point was written to: %v", names)
 	}
