@@ -53,7 +53,7 @@ func (a *adviser) adviseOnCopiesOfShards(problems []cluster.ViewProblem) {
 			continue
 		}
 		isNamed[c.Path] = true
-		precedeGivingUp(problems, fmt.Sprintf("keep %s: it has files from before their volumes went into shards, which cannot be rescued, but %s",
+		precedeGivingUp(problems, fmt.Sprintf("keep %s: it has files from before their volumes went into shards; no rescue takes those files, but %s",
 			c.Path, howToExport(cluster.HostDisk{Path: c.Path})))
 	}
 }

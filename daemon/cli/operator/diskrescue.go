@@ -66,8 +66,8 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesAny bool) e
 		copies = copiesToTake(v.Disks.Former, path)
 	}
 	if len(copies) == 0 {
-		return fmt.Errorf("%s is not known to have data that the store can take back, or an earlier rescue has taken it all; weedd status names each disk that is still needed, "+
-			"but of two with the same data only one; to use the other, unmount that. "+
+		return fmt.Errorf("%s is not known to have data that the store can take back, or an earlier rescue has taken it all; weedd status names each disk that is still needed. "+
+			"If it names another disk with the same data, unmount that one first. "+
 			"A volume that was forgotten, or goes on from an outdated copy, is not taken back, but weedd volume export reads its files", path)
 	}
 	isDamaged, err := findDamaged(cmd, copies, a.Former)
