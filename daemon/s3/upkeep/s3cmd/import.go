@@ -13,7 +13,6 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/targets/s3client"
-	"weedd/daemon/s3/upkeep/s3import/minioiam"
 )
 
 const importHelp = `Copy all buckets of MinIO or another S3, or only those that you name: their settings, and
@@ -42,7 +41,8 @@ const maxParallel = 256
 
 type importOptions struct {
 	common
-	credentials, ca, region, iam  string
+	userOptions
+	credentials, ca, region       string
 	dryRun, follow, finish, abort bool
 	asIs, yes, list               bool
 	parallel                      int
@@ -70,11 +70,11 @@ func newImportCommand() *cobra.Command {
 		},
 	}
 	o.addFlags(cmd)
+	o.addUserFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with an access key that may read all at the source (default: as for aws)")
 	f.StringVar(&o.ca, "ca", "", "PEM `file` with the CA certificates that verify the source (default: AWS_CA_BUNDLE, or the host's)")
 	f.StringVar(&o.region, "region", "", "`region` of the source (default: as for aws, or the one that the source names)")
-	f.StringVar(&o.iam, "iam", "", "zip `file` of \"mc admin cluster iam export\", whose users and service accounts become keys")
 	f.BoolVar(&o.dryRun, "dry-run", false, "change nothing, and report what would happen")
 	f.BoolVar(&o.follow, "follow", false, "keep copying what changes, until Ctrl-C")
 	f.BoolVar(&o.finish, "finish", false, "make the last pass, and open the buckets for writes")
@@ -108,13 +108,8 @@ func (o *importOptions) prepare(cmd *cobra.Command, address string, buckets []st
 	if o.abort || o.asIs {
 		return r, nil
 	}
-	if cmd.Flags().Changed("iam") {
-		if err := command.CheckPrivate(o.iam); err != nil {
-			return nil, fmt.Errorf("--iam: %w", err)
-		}
-		if r.users, err = minioiam.Read(o.iam); err != nil {
-			return nil, fmt.Errorf("--iam: %w", err)
-		}
+	if err := r.prepareUsers(); err != nil {
+		return nil, err
 	}
 	r.Server, err = o.serverOptions(command.EnvOf(cmd.Context()), endpoint)
 	return r, err

@@ -3,14 +3,12 @@ package s3cmd
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/upkeep/s3import"
-	"weedd/daemon/s3/upkeep/s3import/minioiam"
 	"weedd/volume"
 )
 
@@ -22,8 +20,9 @@ type importReport struct {
 	Ended   time.Time          `json:"ended"`
 	Buckets []*s3import.Bucket `json:"buckets"`
 	Notes   []s3import.Note    `json:"notes,omitempty"` // about all buckets
-	Users   *minioiam.Result   `json:"users,omitempty"`
+	Checks  []s3import.Check   `json:"checks,omitempty"`
 	Room    *s3import.Room     `json:"room,omitempty"` // of a dry run
+	userReport
 
 	LastPassSeconds int64  `json:"last_pass_seconds,omitempty"` // an estimate
 	Error           string `json:"error,omitempty"`             // why the exit code is not 0
@@ -48,10 +47,16 @@ func (r *importReport) failure() error {
 		return fmt.Errorf("%s failed, or %s left alone; the report says why", volume.Count(failed, "bucket"), volume.Agree(int(failed), "was", "were"))
 	case left > 0:
 		return fmt.Errorf("%s could not be brought; the report says why", volume.Count(left, "version"))
-	case r.Users != nil && r.Users.Problems() > 0:
-		return fmt.Errorf("%s could not come as at the source; the report says why", volume.Count(r.Users.Problems(), "user"))
 	case r.Room != nil && !r.Room.Fits:
 		return errors.New("the cluster has too little room; add disks or hosts, or import fewer buckets")
+	}
+	return r.userFailure()
+}
+
+// failedChecks returns an error if a check differs, or was cut short.
+func (r *importReport) failedChecks() error {
+	if n := command.CountIf(r.Checks, s3import.Check.IsProblem); n > 0 {
+		return fmt.Errorf("%s did not hold; the report says why", volume.Count(n, "check"))
 	}
 	return nil
 }
@@ -78,9 +83,8 @@ func (r *importReport) text() string {
 		notes = append(notes, n.Topic+": "+n.Text)
 	}
 	addSection(&b, "What does not come, or behaves differently", notes)
-	if r.Users != nil {
-		addSection(&b, "Users", userLines(r.Users, r.DryRun))
-	}
+	r.addUserSections(&b)
+	addSection(&b, "Checks", checkLines(r.Checks))
 	if r.Room != nil {
 		addSection(&b, "Room", []string{describeRoom(*r.Room)})
 	}
@@ -160,22 +164,21 @@ func noteLines(buckets []*s3import.Bucket) (lines []string) {
 	return lines
 }
 
-// userLines returns the keys by their outcome, and then all notes.
-func userLines(users *minioiam.Result, dryRun bool) (lines []string) {
-	keys, notes := map[string][]string{}, slices.Clone(users.Notes)
-	for _, key := range users.Keys {
-		if dryRun && key.Outcome == minioiam.Added {
-			key.Outcome = "to add"
+func checkLines(checks []s3import.Check) (lines []string) {
+	for _, c := range checks {
+		name := c.Name
+		if c.Bucket != "" {
+			name += " of " + c.Bucket
 		}
-		keys[key.Outcome] = append(keys[key.Outcome], key.Name)
-		for _, note := range key.Notes {
-			notes = append(notes, "key "+key.Name+": "+note)
+		lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", c.Outcome, name, c.Detail), ": "))
+		for _, example := range c.Examples {
+			lines = append(lines, "    "+example)
+		}
+		if more := c.Differences - int64(len(c.Examples)); more > 0 {
+			lines = append(lines, fmt.Sprintf("    and %d more", more))
 		}
 	}
-	for _, outcome := range slices.Sorted(maps.Keys(keys)) {
-		lines = append(lines, outcome+": "+strings.Join(keys[outcome], ", "))
-	}
-	return append(lines, notes...)
+	return lines
 }
 
 func describeRoom(r s3import.Room) string {

@@ -14,7 +14,6 @@ import (
 	"weedd/daemon/admin"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/upkeep/s3import"
-	"weedd/daemon/s3/upkeep/s3import/minioiam"
 	"weedd/volume"
 	"weedd/volume/base/pace"
 )
@@ -28,10 +27,10 @@ const (
 type importRun struct {
 	*importOptions
 	s3import.Import
+	userState
 	cmd    *cobra.Command
 	admin  *admin.Cluster
 	meter  *command.Meter
-	users  *minioiam.Export // nil without --iam
 	report importReport
 
 	rounds int // that --follow has completed
@@ -57,7 +56,7 @@ func (r *importRun) run(c *admin.Cluster) error {
 	if len(r.Buckets) == 0 && (r.abort || r.asIs) {
 		return fmt.Errorf("no bucket is being imported from %s; weedd status shows the unfinished imports", r.Server.Endpoint)
 	}
-	hasWork := len(r.Pending()) > 0 || r.users != nil
+	hasWork := len(r.Pending()) > 0 || r.bringsUsers()
 	err := r.work(ctx)
 	switch {
 	case ctx.Err() != nil && r.follow && r.rounds > 0: // Ctrl-C is the normal end of --follow
@@ -110,6 +109,10 @@ func (r *importRun) work(ctx context.Context) error {
 	if err := r.withProgress("last pass", func() error { return r.Settle(ctx) }); err != nil {
 		return fmt.Errorf("no bucket was finished: %w", err)
 	}
+	r.report.Checks = r.checkUsers(ctx)
+	if err := r.report.failedChecks(); err != nil {
+		return fmt.Errorf("no bucket was finished: %w", err)
+	}
 	return r.askAndFinish(ctx)
 }
 
@@ -148,17 +151,6 @@ func (r *importRun) survey(ctx context.Context) error {
 		r.meter.Start(room.Bytes)
 	}
 	return nil
-}
-
-func (r *importRun) addUsers(ctx context.Context) error {
-	if r.users == nil {
-		return nil
-	}
-	return s3import.Repeat(ctx, func() error {
-		result, err := r.users.Apply(ctx, r.Store, r.dryRun)
-		r.report.Users = &result
-		return err
-	})
 }
 
 // copy makes one round, and says what it has changed and what has failed.
@@ -275,7 +267,7 @@ func (r *importRun) updateReport() {
 	if !r.finish {
 		r.report.LastPassSeconds = int64(r.LastPass().Seconds())
 	}
-	r.report.Notes = r.Notes(r.users != nil)
+	r.report.Notes = append(r.Notes(), r.userNotes()...)
 }
 
 // nextStep returns advice for the end of the report.
@@ -284,11 +276,12 @@ func (r *importRun) nextStep() string {
 		return ""
 	}
 	words := slices.Concat([]string{"s3", "import", r.Server.Endpoint}, r.Names)
-	for _, flag := range []string{"credentials", "ca", "region", "iam"} {
+	for _, flag := range []string{"credentials", "ca", "region"} {
 		if r.cmd.Flags().Changed(flag) {
 			words = append(words, "--"+flag, r.cmd.Flag(flag).Value.String())
 		}
 	}
+	words = append(words, r.userWords()...)
 	if r.dryRun {
 		return fmt.Sprintf("\nThis dry run has changed nothing. At the end, writers will have to pause for about %v. This copies while they go on:\n  %s\n",
 			r.LastPass(), r.cluster.CommandLine(r.cmd, append(words, "--follow")...))

@@ -47,6 +47,9 @@ func (m *Import) Select(ctx context.Context) error {
 	return m.add(ctx, created)
 }
 
+// IsMinIO reports whether Select has found the source to be a MinIO.
+func (m *Import) IsMinIO() bool { return m.isMinIO }
+
 // SelectBegun is Select without the source.
 func (m *Import) SelectBegun(ctx context.Context) error {
 	err := m.add(ctx, nil)
@@ -255,11 +258,8 @@ func (m *Import) open(ctx context.Context, b *Bucket) error {
 }
 
 // Notes returns what concerns all buckets.
-func (m *Import) Notes(withUsers bool) []Note {
+func (m *Import) Notes() []Note {
 	notes := []Note{{"owners", "The buckets get no owner. A key needs a policy, or a right: weedd s3 key set NAME --write BUCKET"}}
-	if m.isMinIO && !withUsers {
-		notes = append(notes, Note{"users", "They come only with --iam FILE. This writes the file: mc admin cluster iam export ALIAS"})
-	}
 	if m.isMinIO {
 		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys do not come."})
 	}

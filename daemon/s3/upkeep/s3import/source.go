@@ -63,6 +63,27 @@ func (s *Source) getOnce(ctx context.Context, key string, query url.Values, docu
 	return s.outcome(err)
 }
 
+// Send sends a GET or a HEAD, and retries after transient failures. An answer that is no success is an error that wraps a
+// *s3client.Refusal. The caller closes the body.
+func (s *Source) Send(ctx context.Context, request s3client.Request) (*http.Response, error) {
+	return fetch(ctx, func() (*http.Response, error) {
+		resp, err := s.client.Send(ctx, request)
+		return resp, s.outcome(err)
+	})
+}
+
+// AskAdmin returns the answer to a GET of MinIO's admin API. A call is a name such as "export-iam".
+func AskAdmin(ctx context.Context, server s3client.Options, call string, query url.Values) (answer []byte, _ error) {
+	server.Bucket, server.VirtualHost = "minio", false
+	api, err := OpenSource(server)
+	if err != nil {
+		return nil, err
+	}
+	defer api.Close()
+	err = api.Get(ctx, "admin/v3/"+call, query, &answer)
+	return answer, err
+}
+
 // isImporting reports whether the bucket is an unfinished import of a weedd. If the source refuses to say, it reports false.
 func (s *Source) isImporting(ctx context.Context) bool {
 	header, _ := fetch(ctx, func() (http.Header, error) {
