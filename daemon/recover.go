@@ -3,6 +3,7 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"weedd/cluster"
@@ -41,11 +42,15 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 	if !cfg.Has(cluster.RoleMaster) {
 		return done, errors.New("this node is not configured as a master: run recover on the host of a surviving master")
 	}
+	if _, err := os.Stat(filepath.Join(cfg.Data, datadir.RaftDir)); errors.Is(err, os.ErrNotExist) && datadir.Inspect(cfg.Data).Node == "" { // Open would begin a node there
+		return done, fmt.Errorf("%s has no node: this host was never a master of a cluster, or has lost its state (if all masters have, see weedd takeover --help)", cfg.Data)
+	}
 	dir, err := datadir.Open(fs, cfg.Data)
 	if err != nil {
 		return done, err
 	}
 	defer dir.Close()
+	defer func() { err = errors.Join(err, o.handBack(cfg)) }()
 	var metadata *metarole.Recovery
 	planMetadata := func(have *catalog.Metadata) (err error) {
 		metadata, err = o.plan(cfg, have)
@@ -84,7 +89,7 @@ func (o RecoverOptions) plan(cfg config.Config, have *catalog.Metadata) (*metaro
 
 // PreviewRecovery says what Recover would do with the metadata of S3, and changes nothing. The result is nil
 // if the master has never had any.
-func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*metarole.Recovered, error) {
+func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (_ *metarole.Recovered, err error) {
 	if !metarole.HasMetadata(cfg) {
 		return nil, nil
 	}
@@ -93,9 +98,19 @@ func PreviewRecovery(fs vfs.FS, cfg config.Config, o RecoverOptions) (*metarole.
 		return nil, err
 	}
 	defer dir.Close()
+	defer func() { err = errors.Join(err, o.handBack(cfg)) }()
 	plan, err := o.plan(cfg, nil)
 	if err != nil {
 		return nil, err
 	}
 	return new(plan.Outcome()), nil
+}
+
+// handBack gives what root has written to the daemon's user. Even reading a master's metadata writes files.
+func (o RecoverOptions) handBack(cfg config.Config) error {
+	err := datadir.HandBack(cfg.Data, datadir.RaftDir, datadir.MetadataDir)
+	for _, other := range o.Others {
+		err = errors.Join(err, datadir.HandBack(other.Data, datadir.RaftDir, datadir.MetadataDir))
+	}
+	return err
 }

@@ -200,6 +200,9 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 	for _, f := range found {
 		bar.Describe(fmt.Sprintf("repairing volume %d", f.ID))
 		r, err := offline.Fix(ctx, fsys, f, opt.dry, bar.Add)
+		if !opt.dry {
+			err = errors.Join(err, handBack(f.Path()))
+		}
 		if err != nil {
 			return cannotWork(err)
 		}

@@ -184,7 +184,7 @@ func (r exportReport) print(opt exportOptions, stdout, stderr io.Writer) error {
 }
 
 // createAtomically creates a file that appears complete or not at all. It never replaces a
-// file. "-" means stdout.
+// file. Only this user can read it. "-" means stdout.
 func createAtomically(name string, stdout io.Writer, write func(io.Writer) error) error {
 	if name == "-" {
 		return write(command.Unescaped(stdout))
@@ -192,7 +192,10 @@ func createAtomically(name string, stdout io.Writer, write func(io.Writer) error
 	if _, err := os.Lstat(name); err == nil {
 		return fmt.Errorf("%s already exists", name)
 	}
-	return command.WriteFile(name, false, func(f *os.File) error { return write(f) })
+	return command.WriteFile(name, false, func(f *os.File) error {
+		_ = f.Chmod(0o600) // some file systems have no modes
+		return write(f)
+	})
 }
 
 type importOptions struct {
@@ -296,7 +299,7 @@ func importVolume(ctx context.Context, opt importOptions, o tarImport, dir, name
 	if err != nil {
 		return fmt.Errorf("import volume %d: %w", opt.only, command.EscapeError(err))
 	}
-	return report.print(opt.asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
+	return errors.Join(handBack(report.Path), report.print(opt.asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr()))
 }
 
 func (r importReport) print(asJSON bool, stdout, stderr io.Writer) error {

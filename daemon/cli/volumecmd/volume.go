@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/cli/command"
+	"weedd/daemon/datadir"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/store/offline"
@@ -190,4 +191,9 @@ func sizeOf(fsys vfs.FS, list []offline.Found) (total int64) {
 		total += f.Size(fsys)
 	}
 	return total
+}
+
+// handBack is datadir.HandBack for the volume that has the file at path.
+func handBack(path string) error {
+	return datadir.HandBack(filepath.Dir(path), strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))+".")
 }
