@@ -2,6 +2,7 @@ package metarole
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"weedd/cluster"
@@ -60,6 +61,11 @@ func (r *Role) View() *cluster.ViewS3 {
 		return nil
 	}
 	if v := r.latest.Load(); v != nil && v.Phase != cluster.NamesOff {
+		cat, _ := r.opts.Catalog.Catalog()
+		if left := r.leftovers.in(cat); !slices.Equal(left, v.Leftovers) { // the status must tell of the loss as soon as a takeover ends
+			v = new(*v)
+			v.Leftovers = left
+		}
 		return v
 	}
 	return &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesUnknown, WaitsFor: "the masters have not been asked yet"}}

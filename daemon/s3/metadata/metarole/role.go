@@ -119,6 +119,7 @@ type Role struct {
 	caughtUp  atomic.Bool                    // the catalog here has been current since the start
 	runner    atomic.Pointer[runner]         // nil while no founding runs here
 	latest    atomic.Pointer[cluster.ViewS3] // what monitor has found; nil before the first state
+	leftovers leftovers
 	steady    steadiness
 	obstacles obstacles
 	changed   cluster.Signal // the runner has opened or closed its member

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
@@ -34,7 +35,7 @@ func (r *Role) state(ctx context.Context) (_ cluster.NamesState, needsOperator b
 		reports = r.peers.ask(ctx, masters, reportRequest{Await: lead.Applied}) // under load, every follower is a little behind
 	}
 	s := describe(have, reports, lead.Applied)
-	s.Leftovers = slices.DeleteFunc(cat.Collections(), func(name string) bool { return !volume.IsReserved(name) || have.HasCollection(name) })
+	s.Leftovers = r.leftovers.in(cat)
 	_, mastersLed := r.opts.Catalog.Leader()
 	switch {
 	case !r.caughtUp.Load() && (r.opts.Config.HasS3() || have.Founding != 0): // otherwise Run does not try yet
@@ -173,4 +174,21 @@ func (r *Role) CheckRemoval(ctx context.Context, master string) error {
 		advice = "if it is permanently lost, see --empty-names in weedd recover --help"
 	}
 	return fmt.Errorf("%w: the metadata of S3 has no majority without master %s; start it; %s", volume.ErrBadRequest, master, advice)
+}
+
+// leftovers finds the collections of earlier stores, once for each state of the catalog.
+type leftovers struct {
+	mu    sync.Mutex
+	cat   *catalog.Catalog
+	names []string
+}
+
+func (l *leftovers) in(cat *catalog.Catalog) []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if cat != l.cat {
+		l.cat = cat
+		l.names = slices.DeleteFunc(cat.Collections(), func(name string) bool { return !volume.IsReserved(name) || cat.Metadata().HasCollection(name) })
+	}
+	return l.names
 }
