@@ -107,6 +107,10 @@ func (w *world) awaitDelivery() {
 		return len(behind) == 0
 	}
 	done := w.persist(recoveryLimit, caughtUp, 0)
+	if !done && w.hasRejectingTarget() { // a slow site rejects a version only after the operator has last read the status
+		w.followAdvice()
+		done = w.persist(recoveryLimit, caughtUp, 0)
+	}
 	if !done && len(behind) == 1 && behind[0].Name == mirrorName && behind[0].Feed.Backlog > 0 {
 		done = w.persist(longestKeyPause, caughtUp, 0)
 	}
@@ -114,6 +118,11 @@ func (w *world) awaitDelivery() {
 		w.operator.status()
 		w.fail(checkAdvice, "the cluster is healthy, and %s does not catch up: %+v", behind[0].Name, behind[0].Feed)
 	}
+}
+
+func (w *world) hasRejectingTarget() bool {
+	view, _ := w.operator.status()
+	return slices.ContainsFunc(view.Problems, func(p cluster.ViewProblem) bool { return p.Type == "target-rejects" })
 }
 
 // checkTargets is called on a whole cluster, while no client runs.
