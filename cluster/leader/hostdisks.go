@@ -38,6 +38,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		problems = append(problems, withCommand(withFirstStep(p, "unless the conversion is running, begin or continue it"), remoteDiskHost(v), "weedd disk convert"))
 	}
 	if lacksTwoDisksWithRoom(v) {
+		others = slices.DeleteFunc(others, func(p cluster.ViewProblem) bool { return problemType(p.Type) == uploadsRefused })
 		problems = append(problems, withFirstStep(warnProblem(uploadsRefused, "uploads are refused: they need two disks that work and have room"),
 			"bring back or replace a disk that is out of use, or make room on a full one"))
 	}
