@@ -163,3 +163,18 @@ func (v View) hasDegraded() bool {
 	}
 	return slices.ContainsFunc(v.Volumes, func(vol ViewVolume) bool { return vol.Entry.State != volume.StateNew && vol.Degraded() })
 }
+
+// NameData adds --data dir to each advice to run weedd recover on the master that has made v. dir is "" if the command
+// finds that master's configuration by itself.
+func (v *View) NameData(dir string) {
+	if dir == "" {
+		return
+	}
+	command := "weedd recover --data " + volume.ShellQuote(dir)
+	for i, p := range v.Problems {
+		v.Problems[i].Command = strings.Replace(p.Command, "weedd recover", command, 1)
+		if len(v.Masters) == 1 { // otherwise the steps may be for another master
+			v.Problems[i].First = strings.ReplaceAll(p.First, "weedd recover --names", command+" --names")
+		}
+	}
+}

@@ -27,7 +27,7 @@ func salvage(dir string) error {
 		return err
 	}
 	if last.Index == 0 {
-		return fmt.Errorf("none of the raft state in %s can be read", dir)
+		return errors.New("none of the raft state can be read; use another master; if there is none, start weedd, and run weedd takeover")
 	}
 	if _, err := setAside(dir); err != nil {
 		return err

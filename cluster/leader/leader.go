@@ -104,6 +104,8 @@ type Options struct {
 	S3 func() *cluster.ViewS3
 	// Disks fills in that part of View, and must not wait.
 	Disks func() *cluster.HostDisks
+	// DataToName is for cluster.View.NameData.
+	DataToName string
 	// IsVacant reports whether a volume has no file, or only garbage of S3.
 	IsVacant func(context.Context, volume.Entry) (bool, error)
 	// Warmup is how long after an election a volume server that gossip has not

@@ -126,6 +126,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	adviseOnChangedFiles(v.Problems)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())
+	v.NameData(t.opt.DataToName)
 	for _, i := range counted.repaired {
 		repaired = append(repaired, adv.alive.show(&observed.Volumes[i]))
 	}

@@ -50,7 +50,8 @@ too, and try to connect to this host's ports. For the whole cluster, use "weedd 
 
 Doctor reads the configuration as "weedd run" does, and changes nothing. It works
 whether or not the daemon is running, even before its first start. Run it as root;
-otherwise it skips some checks and reports which.
+otherwise it skips some checks and reports which. On a host without a configuration, it
+checks the running "weedd server" or "weed server" that has port 9333, as that one's user.
 
 Exit codes: 0 if there are no errors (there may be warnings), 1 if there are errors,
 2 if the configuration is invalid and nothing could be checked.`,
@@ -62,7 +63,7 @@ Exit codes: 0 if there are no errors (there may be warnings), 1 if there are err
 			if inspectPath != "" {
 				return command.PrintJSON(cmd.OutOrStdout(), inspectDir(inspectPath))
 			}
-			p, err := here.process(configFile(args), cmd.ErrOrStderr())
+			p, err := here.examined(configFile(args), cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
@@ -231,7 +232,8 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 	all.Go(func() { f.Firewall = doctor.InspectFirewall(ctx) })
 	all.Wait()
 	f.Ran, f.Start = home.Node != "", "weedd run"
-	if path != config.DefaultPath {
+	f.NoFile = path == noFile
+	if path != config.DefaultPath && path != noFile {
 		f.Start += " " + volume.ShellQuote(path)
 	}
 	f.NTP = doctor.InspectClock()

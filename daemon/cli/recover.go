@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +19,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/operator"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 	"weedd/daemon/diskset"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/s3/metadata/metarole"
@@ -25,7 +28,7 @@ import (
 )
 
 func newRecoverCommand() *cobra.Command {
-	var path, disk string
+	var path, disk, data string
 	var without []string
 	var yes, asJSON bool
 	var o daemon.RecoverOptions
@@ -33,7 +36,8 @@ func newRecoverCommand() *cobra.Command {
 		Use:   "recover",
 		Short: "Recover the cluster from one master after losing the majority",
 		Long: `Make the master on this host the only master of its cluster. Its daemon must be stopped.
-Run the command as the daemon's user, who cannot read the files that root would write.
+Run the command as the daemon's user, or as root. A store of "weedd server DIR" or of
+"weed server" has no configuration file; name its directory with --data.
 
 Use this only if a majority of the masters is permanently lost, so that no leader can be
 elected. If their disks may still come back, wait for them instead: then nothing is lost.
@@ -75,9 +79,10 @@ add --empty-names. S3 then starts again without buckets and keys, ready for
 collection.
 
 On a host with the key disks, stop weedd and run the command. It finds the disk whose master
-is left, and takes the other masters' disks for lost. After "weedd server", name that disk
-with --disk. Then start weedd, and replace each lost disk with "weedd disk replace --force".
-Do not move "raft" there: the other disks set their masters' state aside by themselves.
+is left, and takes the other masters' disks for lost. After "weedd server" with several
+disks, name that disk with --disk. Then start weedd, and replace each lost disk with
+"weedd disk replace --force". Do not move "raft" there: the other disks set their masters'
+state aside by themselves.
 
 If no master has its data directory any more, the volumes' disks are enough. Start all
 hosts with their disks as they are, and run "weedd takeover" instead of this command.
@@ -88,17 +93,13 @@ command line or the configuration is invalid, or --yes is missing.`,
   weedd recover --yes --without 192.168.100.172:8080,192.168.100.2:8080
   weedd recover --config /etc/weedd/weedd.toml --yes --json
   weedd recover --names
-  weedd recover --names --yes`,
+  weedd recover --names --yes --data /data`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.MetadataOnly && len(without) > 0 {
 				return command.UsageError("--without is about volumes, which --names leaves alone")
 			}
 			env := command.EnvOf(cmd.Context())
-			cfg, err := config.Load(configPath(env, path), env.Environ)
-			if err != nil && disk != "" && path == "" { // `weedd server` has no file
-				cfg, err = config.Default(), nil
-				cfg.Address = "127.0.0.1"
-			}
+			cfg, err := configToRecover(env, path, disk, data)
 			var survivor diskset.Survivor
 			if err == nil && (cfg.HasDisks() || disk != "") {
 				if survivor, err = diskset.FindSurvivor(env.FS, cfg, disk); err != nil {
@@ -112,7 +113,7 @@ command line or the configuration is invalid, or --yes is missing.`,
 				fmt.Fprint(cmd.ErrOrStderr(), preview)
 			}
 			switch {
-			case errors.Is(err, daemon.ErrNewerMetadata):
+			case errors.Is(err, daemon.ErrNewerMetadata), err != nil && data != "":
 				return err
 			case !yes && o.MetadataOnly:
 				return command.UsageError("this discards the other masters' metadata of S3; add --yes if a majority has lost it (see weedd recover --help)")
@@ -145,11 +146,40 @@ command line or the configuration is invalid, or --yes is missing.`,
 	addConfigFlag(cmd, &path)
 	cmd.Flags().StringSliceVar(&without, "without", nil, "addresses, names or node ids of volume servers that are permanently lost")
 	cmd.Flags().StringVar(&disk, "disk", "", "on a host with several disks, the `path` of the one whose master continues")
+	cmd.Flags().StringVar(&data, "data", "", "the `directory` of a store that has no configuration file")
 	cmd.Flags().BoolVar(&o.MetadataOnly, "names", false, "recover only the metadata of S3")
 	cmd.Flags().BoolVar(&o.EmptyMetadata, "empty-names", false, "start with no buckets, objects or keys, because no master has the metadata of S3")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that a majority of the masters is permanently lost")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
+}
+
+// configToRecover returns the configuration that the flags --config, --disk and --data select. Without a file, its
+// address is a stand-in, which the master corrects when it starts.
+func configToRecover(env Env, path, disk, data string) (config.Config, error) {
+	standIn := config.Default()
+	standIn.Address = "127.0.0.1"
+	if data != "" {
+		if path != "" || disk != "" {
+			return standIn, command.UsageError("--data takes the place of --config and --disk; give only one")
+		}
+		standIn.Roles = cluster.RoleMaster
+		for _, below := range []string{"weedd-server", "weedd-master", "."} {
+			standIn.Data = filepath.Join(absolute(data), below)
+			if isNew, _ := datadir.IsNew(os.Stat, standIn.Data); !isNew && filepath.Base(standIn.Data) != datadir.DiskNodeDir {
+				return standIn, nil
+			}
+		}
+		return standIn, command.UsageError("%s is not the directory of a master; for one of a host's several disks, use --disk", data)
+	}
+	cfg, err := config.Load(configPath(env, path), env.Environ)
+	switch {
+	case err != nil && disk != "" && path == "":
+		return standIn, nil
+	case !thisHost(env).hasConfig(path):
+		return cfg, command.UsageError("%s does not exist; name another file with --config, the directory of `weedd server DIR` with --data, or one of several disks with --disk", config.DefaultPath)
+	}
+	return cfg, err
 }
 
 // lostNodes returns the ids of the nodes that name means: a node id or name, a public address of

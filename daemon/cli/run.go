@@ -108,7 +108,7 @@ configuration is invalid.`,
 func (h host) process(named string, stderr io.Writer) (*process, error) {
 	path := config.Locate(named, h.config, h.env)
 	p := &process{path: path, name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, h.env) }}
-	if path == h.config && named == "" && !h.isConfigured() {
+	if !h.hasConfig(named) {
 		return p, h.configureTrial(p, stderr)
 	}
 	return p, nil

@@ -57,6 +57,11 @@ Signals and exit codes are those of "weedd run".`,
 			return runStart(cmd, start, "server", refuse, run)
 		},
 	}
+	addServerFlags(cmd, &m)
+	return cmd
+}
+
+func addServerFlags(cmd *cobra.Command, m *weedflags.MinIO) {
 	f := cmd.Flags()
 	f.StringVar(&m.Address, "address", "", "`host:port` of S3 (default $MINIO_ADDRESS, else :9000)")
 	f.StringVar(&m.ConsoleAddress, "console-address", "", "`host:port` that serves only the console (default $MINIO_CONSOLE_ADDRESS, else none)")
@@ -67,5 +72,4 @@ Signals and exit codes are those of "weedd run".`,
 		f.StringP(refused.name, refused.short, "", refused.instead)
 		f.Lookup(refused.name).Hidden = true
 	}
-	return cmd
 }

@@ -35,8 +35,11 @@ func thisHost(env Env) host {
 	return host{config.DefaultPath, config.Default().Data, env.Environ}
 }
 
-// isConfigured reports whether the configuration file exists, readable or not.
-func (h host) isConfigured() bool {
+// hasConfig reports whether the user has named a configuration, or the default file exists, readable or not.
+func (h host) hasConfig(named string) bool {
+	if named != "" || config.Locate("", h.config, h.env) != h.config {
+		return true
+	}
 	_, err := os.Lstat(h.config)
 	return !errors.Is(err, fs.ErrNotExist)
 }
@@ -50,10 +53,11 @@ func (h host) configureTrial(p *process, stderr io.Writer) error {
 			"not found, but this host may have run a node before: %s. Refusing to start a new, empty node; restore the file, or name another with `weedd run FILE` (`weedd config default` prints a template), or set WEEDD_ROLES=master,volume to run from variables alone",
 			strings.Join(traces, ", "))}}}
 	}
-	p.path = "none"
+	p.path = noFile
 	p.name = func(key string) string { return key } // variables cannot be set here: they would be a trace
 	p.load = func() (config.Config, error) {
 		cfg, err := config.Loader{}.Parse("trial configuration", []byte(trialFile))
+		cfg.NoFile = true
 		return cfg.Config, err
 	}
 	fmt.Fprintf(stderr, "No configuration found, so this is a single trial node, reachable only from this host.\nIts data is in %s.\n", absolute(trialData))

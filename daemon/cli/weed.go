@@ -106,7 +106,11 @@ func runStart(cmd *cobra.Command, start *weedflags.Start, name string, refuse fu
 	if err := start.Prepare(); err != nil {
 		return err
 	}
-	load := func() (config.Config, error) { return start.Load(command.EnvOf(cmd.Context()).Environ) }
+	load := func() (config.Config, error) {
+		cfg, err := start.Load(command.EnvOf(cmd.Context()).Environ)
+		cfg.NoFile = true
+		return cfg, err
+	}
 	cfg, err := load()
 	if err != nil {
 		return refuse(err)

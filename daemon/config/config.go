@@ -34,6 +34,8 @@ type Config struct {
 	Insecure   bool         `mapstructure:"insecure"`    // allows an address other than loopback without a cluster key
 	// Alone says that the node has no cluster key, and admits no other node. It makes a key that only its admin can derive.
 	Alone bool `mapstructure:"-"`
+	// NoFile says that the daemon has its configuration from its command line, so that other commands cannot read it.
+	NoFile bool `mapstructure:"-"`
 
 	Disks      []string `mapstructure:"disks"`       // mount points that each get a node; see DiskPaths
 	DisksTrial bool     `mapstructure:"disks_trial"` // they may share a device

@@ -161,3 +161,11 @@ func (c *check) hostDisks() {
 		}
 	}
 }
+
+// HowToNameDisk says how a further path becomes one of the configured disks.
+func (c Config) HowToNameDisk(path string) string {
+	if c.NoFile {
+		return "add " + path + " to the command line of weedd server, and restart it"
+	}
+	return "add " + path + " to the key disks, and reload weedd"
+}

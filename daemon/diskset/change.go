@@ -123,7 +123,7 @@ func (c Change) findBlank(host cluster.HostDisks, sights []Sight) (Sight, error)
 func NoteUnfit(disks []cluster.HostDisk, sights []Sight, host config.Config) {
 	for i, d := range disks {
 		if d.State == cluster.DiskMissing && !isWatched(d.Path, sights, host) {
-			disks[i].Unfit = fmt.Sprintf("add %s to the key disks, and reload weedd", d.Path)
+			disks[i].Unfit = host.HowToNameDisk(d.Path)
 		}
 		if d.State != cluster.DiskBlank {
 			continue

@@ -36,6 +36,7 @@ type Facts struct {
 	Release    string // of this program
 	Runs       bool   // the daemon is running
 	Ran        bool   // it has run before
+	NoFile     bool   // no configuration was found
 	Start      string // the command that starts it
 	ClusterID  string // "" if there is none yet, or it is unknown
 	NotQueried bool   // neither the local daemon nor other nodes could be asked

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -23,6 +24,11 @@ func checkCertificates(f Facts, found *findings) {
 
 func checkPorts(f Facts, found *findings) {
 	for _, p := range f.PortsInUse {
+		if f.NoFile { // the program may be the very store that the user asks about
+			found.fail(fmt.Sprintf("%s uses %s, so a trial node could not start", cmp.Or(p.By, "another program"), p.Addr),
+				"if that is your store, run doctor as root, or in its container; if it has a configuration file, name that: weedd doctor FILE")
+			continue
+		}
 		if p.By == "" {
 			found.fail(fmt.Sprintf("another program uses %s, which this node needs (%s)", p.Addr, p.Key), "see which: sudo ss -lntup; stop it, or choose another port")
 			continue

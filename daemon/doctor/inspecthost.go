@@ -104,6 +104,16 @@ func readUnit(name string, show []byte) Unit {
 
 // ProgramAtPort returns the program that listens on a port, "" if unknown.
 func ProgramAtPort(port int) string {
+	for _, process := range ProcessesAtPort(port) {
+		if name, err := os.ReadFile(filepath.Join(process, "comm")); err == nil {
+			return fmt.Sprintf("%s (process %s)", strings.TrimSpace(string(name)), filepath.Base(process))
+		}
+	}
+	return ""
+}
+
+// ProcessesAtPort returns the directories in /proc of the processes that listen on a port, as far as this user may see them.
+func ProcessesAtPort(port int) (processes []string) {
 	var sockets []string
 	for _, file := range []string{"tcp", "tcp6", "udp", "udp6"} {
 		text, _ := os.ReadFile("/proc/net/" + file)
@@ -111,18 +121,11 @@ func ProgramAtPort(port int) string {
 	}
 	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	for _, link := range links {
-		to, err := os.Readlink(link)
-		if err != nil || !slices.Contains(sockets, to) {
-			continue
+		if to, err := os.Readlink(link); err == nil && slices.Contains(sockets, to) {
+			processes = append(processes, filepath.Dir(filepath.Dir(link)))
 		}
-		process := filepath.Dir(filepath.Dir(link))
-		name, err := os.ReadFile(filepath.Join(process, "comm"))
-		if err != nil {
-			continue
-		}
-		return fmt.Sprintf("%s (process %s)", strings.TrimSpace(string(name)), filepath.Base(process))
 	}
-	return ""
+	return slices.Compact(processes)
 }
 
 // listeners finds the sockets that listen on a port in text like /proc/net/tcp. It names

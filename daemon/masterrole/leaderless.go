@@ -63,6 +63,10 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	switch lost := m.genesis.Load().Leaderless(); {
 	case m.group.StateError() != nil:
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: "master " + self.MasterHTTP + " has no raft state: " + m.group.StateError().Error()}}
+		if v.Disks == nil && !slices.ContainsFunc(m.seen.all(), func(n cluster.Node) bool { return n.ID != m.self && n.MasterHTTP != "" }) {
+			v.Problems[0].First = "this master knows of no other, so stop weedd, and continue with what can be read (see weedd recover --help)"
+			v.Problems[0].Command = "weedd recover"
+		}
 		v.Problems = append(v.Problems, damagedDiskProblems(v)...)
 	case len(lost) > 0 && v.IsOnlyDisks() && (self.ClusterID == "" || slices.ContainsFunc(v.Disks.Disks, mayHaveState)):
 		v.Problems = blankDiskProblems(v)
@@ -80,7 +84,16 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	for i, p := range v.Problems {
 		v.Problems[i].What = v.DiskWording().Replace(p.What)
 	}
+	v.NameData(m.dataToName())
 	return v
+}
+
+// dataToName returns the argument of cluster.View.NameData. The advice for a host with disks names a disk instead.
+func (m *Role) dataToName() string {
+	if cfg := m.opts.Config; cfg.NoFile && m.opts.HostDisks == nil {
+		return cfg.Data
+	}
+	return ""
 }
 
 // knownServers lists the volume servers that gossip or the catalog has. After a restart the

@@ -222,7 +222,7 @@ func (m *Role) Start(s Services) http.Handler {
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Successor: m.successor, Logger: m.opts.Log,
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication, AdmitsAnyNode: cfg.AdmitsAnyNode(),
-		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, Disks: m.viewDisks, IsVacant: s.IsVacant,
+		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, Disks: m.viewDisks, DataToName: m.dataToName(), IsVacant: s.IsVacant,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: [4]int{writable, writable, writable, writable}, NoAdopt: !cfg.Master.Adopt},
 	})

@@ -163,11 +163,11 @@ func (s *supervisor) awaitNewSight(ctx context.Context, path string) error {
 		return nil
 	}
 	s.mu.Lock()
-	w, patterns := s.workerAt(path), s.cfg.Disks
+	w, cfg := s.workerAt(path), s.cfg
 	s.mu.Unlock()
 	if w == nil {
-		return fmt.Errorf("%s does not exist, or is not among the configured disks (%s); add it to the key disks, and reload weedd; a host can have %s",
-			path, strings.Join(patterns, ", "), volume.Count(config.MaxDisks, "disk"))
+		return fmt.Errorf("%s does not exist, or is not among the configured disks (%s); %s; a host can have %s",
+			path, strings.Join(cfg.Disks, ", "), cfg.HowToNameDisk("it"), volume.Count(config.MaxDisks, "disk"))
 	}
 	isStuck, err := s.awaitReport(ctx, w)
 	if err != nil || !isStuck {

@@ -48,7 +48,7 @@ be undone. If it is interrupted, even by a power cut, run it again.` + diskHelp,
 			if a, err = o.convert(cmd, a); err != nil {
 				return fmt.Errorf("the conversion is not finished; run `weedd disk convert` again: %w", err)
 			}
-			return o.printDisks(cmd, a, "the store is converted; you can remove data and [[volume.disks]] from the configuration, and delete the old node's files in "+
+			return o.printDisks(cmd, a, "the store is converted; you can remove data and [[volume.disks]] from a configuration that has them, and delete the old node's files in "+
 				strings.Join(a.OldDirs, ", ")+"; keep every directory weedd-node, and any key that the configuration names")
 		},
 	}

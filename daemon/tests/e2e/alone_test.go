@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -82,6 +83,68 @@ func stayingAlone(t *testing.T, binary string) {
 		t.Errorf("with a key:\n%s", h.weedd("status"))
 	}
 	stop(t, h.node, stranger)
+}
+
+// mendingAlone damages a store that another user runs by weedd server. Root types the advice as it is printed, without a configuration.
+func mendingAlone(t *testing.T, binary string) {
+	if !alone() {
+		t.Parallel()
+		runAlone(t, binary)
+		return
+	}
+	sh(`ip link set lo up; mount --bind "$0" /tmp; chmod 1777 /tmp; install -d -o 9333 -g 9333 "/tmp/my store"; command -v setpriv`, os.Getenv("E2E_ALONE"))
+	p := newPatient(diskHost{&node{t: t, logs: newLog(t), addr: "127.0.0.1", ports: usual, data: "/tmp", binary: binary,
+		typed: "exec setpriv --reuid 9333 --regid 9333 --clear-groups --pdeathsig keep weedd server 'my store'",
+		env:   []string{"MINIO_ROOT_USER=" + diskHostKey, "MINIO_ROOT_PASSWORD=" + diskHostSecret, "MINIO_DEFAULT_BUCKETS=ledger"}}})
+	p.logs.Expect(slices.Concat(warnings.StateLost, warnings.MetadataLost, warnings.Operated)...)
+	typed := func(line string, wantCode int, wantText string) {
+		t.Helper()
+		if code, out, errOut := tool(t, "sh", "-c", line); code != wantCode || !strings.Contains(out+errOut, wantText) {
+			t.Fatalf("%s: exit code %d\n%s%s", line, code, out, errOut)
+		}
+	}
+	p.startWhole()
+	p.objects = newLedger(t, p.sdk())
+	p.objects.end = func() {}
+	p.write(4)
+	typed("weedd doctor --verbose | grep '^good *ports$'", 0, "this checks the store of process")
+
+	p.stop()
+	typed("weedd recover --yes", 2, "--data")
+	typed("weedd recover --yes --data /tmp", 2, "not the directory of a master")
+	typed("weedd recover --yes --data '/tmp/my store'", 0, "only master")
+	p.start()
+	p.told("may lack its newest changes")
+	p.write(4)
+	p.objects.verify()
+
+	p.stop()
+	typed("cd '/tmp/my store/weedd-server/raft' && rm -r snapshots/* && yes | head -c 16384 | dd conv=notrunc of=raft.db", 0, "")
+	p.start()
+	recovery := p.told("its raft state is damaged", "weedd recover --data").Command
+	p.stop()
+	typed(recovery+" --yes", 1, "start weedd, and run weedd takeover")
+	p.start()
+	p.told("its raft state is damaged")
+	p.run("weedd takeover --yes")
+	step := p.told("the metadata of a lost cluster", "weedd recover").First
+	p.stop()
+	typed(regexp.MustCompile("weedd recover .*? --yes").FindString(step), 0, "continues from this master's copy")
+	p.start()
+	p.told("may lack its newest changes")
+	p.write(4)
+	p.objects.verify()
+
+	p.stop()
+	typed("rm -r '/tmp/my store/weedd-server'", 0, "")
+	p.start()
+	p.told("weedd takeover")
+	testkit.AwaitTrue(t, "a new store is served", func() bool { s3 := p.status().S3; return s3 != nil && s3.IsServed() })
+	p.run("weedd takeover --yes")
+	if v := p.status(); len(v.S3.Losses()) == 0 {
+		t.Errorf("just after the takeover, the status hides the loss: %s", v.Health())
+	}
+	p.stop()
 }
 
 func releaseNumbered(number string) cluster.Release {

@@ -127,6 +127,7 @@ func TestE2E(t *testing.T) {
 	run("a store of 0.4.0 is converted, and then survives a disk", converting)
 	run("a host with disks is upgraded, and goes back", upgradingDisks)
 	run("the disks of 0.5.0 open whole", openingReleasedDisks)
+	run("the advice of weedd server works for root", mendingAlone)
 	run("weedd server admits no other node without a key", stayingAlone)
 	run("a host with disks grows to three hosts", growing)
 	run("one disk with a master is enough to recover", recoveringOnDisks)
