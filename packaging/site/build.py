@@ -26,6 +26,9 @@ LIST_ITEM = re.compile(r"(\*|\d+\.) ")
 # Somebody who searches for a word most likely runs a store, so the internals rank lower.
 SEARCH_BOOSTS = {"guide": 2, "internals": 0.1}
 
+# Only these files name every setting and every alert, so the search needs them as pages.
+LISTINGS = {"All settings": "configs/default.toml", "All alerts": "packaging/prometheus/weedd.rules.yml"}
+
 
 def install_mkdocs() -> Path:
     """Returns the program, and installs it from conda-forge unless the cache has these versions."""
@@ -92,9 +95,17 @@ def copy_page(page: Path, docs: Path) -> None:
     (docs / path_in_site(page)).write_text(header + text, encoding="utf-8")
 
 
+def write_listings(docs: Path) -> None:
+    for title, path in LISTINGS.items():
+        page = docs / f"{path}.md"
+        page.parent.mkdir(parents=True, exist_ok=True)
+        text = (ROOT / path).read_text(encoding="utf-8")
+        page.write_text(f"# {title}\n\nThis is `{path}`.\n\n```\n{text}```\n", encoding="utf-8")
+
+
 def navigation() -> list[dict[str, list[str]]]:
     """Returns a tab for each section of the index, with the pages that it links to."""
-    tabs = [{"weedd": ["README.md", path_in_site(INDEX)]}]
+    tabs = [{"weedd": ["README.md", path_in_site(INDEX), *(f"{path}.md" for path in LISTINGS.values())]}]
     for section in INDEX.read_text(encoding="utf-8").split("\n## ")[1:]:
         title, text = section.split("\n", 1)
         tabs.append({title: [path_in_site(file) for file in linked_files(INDEX, text) if file.suffix == ".md"]})
@@ -109,6 +120,7 @@ def main() -> int:
         for page in subprocess.check_output(list_pages, cwd=ROOT, text=True).splitlines():
             if (ROOT / page).exists():  # git also lists a page whose removal is not staged
                 copy_page(ROOT / page, docs)
+        write_listings(docs)
         shutil.copy(HERE / "site.css", docs)
         shutil.copy(HERE / "site.js", docs)
         config.write_text(json.dumps({"INHERIT": str(HERE / "mkdocs.yml"), "nav": navigation()}))
