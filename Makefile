@@ -198,7 +198,7 @@ check-ansible: ## lint and test the playbooks; configs/ is what the playbooks gi
 		$(HOST_CONFIGS)=$$dir -e '{"weedd_settings": {"access": {"allow": ["10.0.0.0/8"]}}}' >/dev/null && \
 		grep -q '^allow = \["10.0.0.0/8"\]$$' $$dir/host-*.toml || { echo 'a section of weedd_settings is not in the file' >&2; exit 1; }
 
-# Exact times are checked by host-faults, which is run by hand on an idle machine.
+# host-faults repeats TestFaults with exact times, which need an idle machine.
 e2e-hosts: ## try the playbooks on three systemd hosts made on this machine (ansible/lab); needs root
 	HOSTS_SLACK=$${HOSTS_SLACK:-3} ansible/lab/e2e TestOperators TestFaults TestMigration TestWalkthrough
 

@@ -257,7 +257,7 @@ func (w *walk) countUnnamed(_ context.Context, _ volume.ID, page scannedPage) er
 	return nil
 }
 
-// checkNames checks one page of the rows that S3's metadata has for its blobs, from the cursor at, and only as far as
+// checkMetadata checks one page of the rows that S3's metadata has for its blobs, from the cursor at, and only as far as
 // they are of one volume. It counts the rows, records the blobs that are in use but lost, and moves w's cursor behind
 // the page. It returns that volume, also with an error about it; 0 if no row is left or none could be read.
 func (w *walk) checkMetadata(ctx context.Context, at Cursor) (volume.ID, error) {
