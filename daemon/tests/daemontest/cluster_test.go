@@ -3,6 +3,7 @@ package daemontest_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -40,6 +41,34 @@ func TestUploadsGoOnWhileAnyNodeIsKilledAndItComesBackWhole(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestALeaderThatIsAboutToStopTakesNoCopyOutOfSync(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3)
+		leader := c.Leader()
+		fid := leader.AwaitSubmit("replication=002", []byte("kept"))
+		c.AwaitWhole()
+		for _, n := range c.Nodes {
+			n.StopDeciding()
+		}
+		c.Expect("request failed")
+		c.Nodes[(slices.Index(c.Nodes, leader)+1)%3].Kill()
+		if status, _, _ := leader.Do(http.MethodPut, "/"+fid, []byte("late")); status == http.StatusCreated {
+			t.Error("a write was acknowledged without one of the copies")
+		}
+		v, err := c.View()
+		if err != nil || len(v.Volumes) == 0 {
+			t.Fatalf("%d volumes, %v", len(v.Volumes), err)
+		}
+		for _, vol := range v.Volumes {
+			if len(vol.Entry.InSync) != vol.Entry.Spec.Placement.Copies() {
+				t.Errorf("a copy is out of sync: %+v", vol.Entry)
+			}
+		}
+		c.KillAll()
+	})
 }
 
 func TestAPlannedStopIsNoticedByNobody(t *testing.T) {

@@ -196,3 +196,6 @@ func (n *Node) setLinks(l faultnet.Link) {
 func (c *Cluster) expectUnreachable() {
 	c.Expect(slices.Concat(warnings.Unreachable, warnings.HandOverFailed)...)
 }
+
+// StopDeciding is the step that each node takes before a host with several disks stops.
+func (n *Node) StopDeciding() { n.process.Daemon().StopDeciding() }
