@@ -22,6 +22,7 @@ import (
 	"weedd/daemon/admintoken"
 	"weedd/daemon/client"
 	"weedd/daemon/internal/failover"
+	"weedd/daemon/s3/targets/s3client"
 	"weedd/volume"
 	"weedd/volume/bulk"
 	"weedd/volume/bulk/bulkhttp"
@@ -54,6 +55,7 @@ type Cluster struct {
 	http    *admintoken.Transport
 	masters *masterList
 	warn    Warn
+	gateway s3client.Options // without an endpoint
 	// streamWarned says that a call with a stream was refused because it rules out a downgrade, and that its warning was given.
 	streamWarned atomic.Bool
 }
@@ -76,6 +78,7 @@ func New(o Options) (*Cluster, error) {
 	transport := bulkhttp.NewTransport(dial, o.Security.Config)
 	transport.Proxy = proxy
 	c := &Cluster{http: admintoken.NewTransport(transport, o.Tokens), warn: o.Warn}
+	c.gateway = s3client.Options{Anonymous: true, TLS: o.Security.Config, Dial: o.Dial}
 	c.masters = newMasterList(parser.Masters(), c.identify, cmp.Or(o.Patience, time.Minute), o.Notice)
 	return c, nil
 }

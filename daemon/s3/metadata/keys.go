@@ -122,6 +122,10 @@ const maxRequestLimit = 1_000_000
 // IsNewerThanVersion4 reports whether k has anything that releases before 0.5.0 do not know.
 func (k *Key) IsNewerThanVersion4() bool { return (&Command{PutKey: &PutKey{Key: *k}}).Version() > 4 }
 
+// ImportDigestTag is the tag by which an import knows that nobody has edited its key. It does not cover the secret, so
+// whoever replaces that removes the tag.
+const ImportDigestTag = "weedd:import-digest"
+
 // IAM's limits for a user.
 const (
 	maxKeyPath = 512

@@ -115,7 +115,7 @@ func importedUsers(t *testing.T, binary string) {
 	cluster := must(admin.New(admin.Options{Masters: []string{here.node.master()}}))(t)
 	defer cluster.Close()
 	export := must(minioiam.Read(filepath.Join(fill.Dir, "old-iam-info.zip")))(t)
-	for _, key := range must(export.Apply(t.Context(), cluster.S3(), false))(t).Keys {
+	for _, key := range must(export.Apply(t.Context(), cluster.S3(), minioiam.Options{Source: old.url}))(t).Keys {
 		if key.Outcome == minioiam.Disabled && key.Name != "lapsed" { // whose report says that MinIO refuses it everything
 			here.weedd(0, "s3", "key", "enable", key.Name, "--master", here.node.master())
 		}

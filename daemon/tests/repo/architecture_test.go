@@ -63,7 +63,7 @@ var layers = []layer{
 	{name: "several processes", packages: []string{"daemon/supervisor"}},
 	{name: "what backups build on", closed: true, skips: node, packages: []string{"daemon/admin", "daemon/backup", "daemon/backup/bucket"}},
 	{name: "backups", closed: true, skips: node, packages: []string{"daemon/backup/backuprun", "daemon/backup/restore", "daemon/backup/salvage"}},
-	{name: "imports", skips: node, packages: []string{"daemon/s3/upkeep/s3import/minioiam", "daemon/s3/upkeep/s3import"}},
+	{name: "imports", skips: node, packages: []string{"daemon/s3/upkeep/s3import/minioiam", "daemon/s3/upkeep/s3import", "daemon/s3/upkeep/s3import/accesscheck"}},
 	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/command", "daemon/cli/filelist"}},
 	{name: "groups of commands", closed: true, skips: node, packages: []string{
 		"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/s3/upkeep/s3cmd",

@@ -44,7 +44,7 @@ var AllAdvice = []Advice{
 	{"site-replication replication set-remote-target list-remote-targets remove-remote-target bandwidth",
 		"Use `weedd s3 target add NAME --replica URL --bucket BUCKET --credentials FILE` and `weedd s3 target list`."},
 	{"export-iam export-bucket-metadata", "Use `weedd backup DIR`, which saves keys, buckets and objects."},
-	{"import-iam import-iam-v2 import-bucket-metadata", "Use `weedd s3 import URL --credentials FILE --iam ZIP` with the URL of MinIO, or `weedd restore DIR` for a backup of weedd."},
+	{"import-iam import-iam-v2 import-bucket-metadata", "Use `weedd s3 import URL --credentials FILE --users` with the URL of MinIO, or `weedd restore DIR` for a backup of weedd."},
 	{"heal background-heal", "Lost copies are rebuilt without a command. `weedd s3 check` finds objects whose data is missing."},
 	{"pools/decommission pools/cancel", "Use `weedd drain NODE`."},
 	{"rebalance", "Use `weedd balance`."},

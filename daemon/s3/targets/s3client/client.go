@@ -7,7 +7,9 @@ package s3client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -43,8 +45,10 @@ type Options struct {
 	Header      http.Header      // of every request
 	OmitKeys    bool             // refusals do not name the object
 	ReadOnly    bool             // no request but GET and HEAD is sent
+	Anonymous   bool             // requests are not signed
 
-	CA string // certificates in PEM; "" for those of the system
+	CA  string      // certificates in PEM; "" for those of the system
+	TLS *tls.Config // in place of CA; may be nil
 	// Dial connects to the server. nil is the host's network, with the proxy of the environment.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Proxy chooses the proxy to which Dial connects, as in http.Transport. nil is none.
@@ -82,7 +86,7 @@ func New(o Options) (*Client, error) {
 		base.Path = "/" + o.Bucket + "/"
 	}
 	transport := &http.Transport{
-		DialContext: o.Dial, Proxy: o.Proxy, TLSClientConfig: config, DisableCompression: true,
+		DialContext: o.Dial, Proxy: o.Proxy, TLSClientConfig: cmp.Or(o.TLS, config), DisableCompression: true,
 		MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: StallLimit, ExpectContinueTimeout: time.Second,
 	}
 	if o.Dial == nil {
@@ -227,9 +231,11 @@ func (c *Client) sign(ctx context.Context, r Request, now time.Time) *http.Reque
 	if r.Size > 1<<20 {
 		req.Header.Set("Expect", "100-continue") // a refusal would otherwise look like a broken connection
 	}
-	if r.ValidFor > 0 {
+	switch {
+	case c.opts.Anonymous:
+	case r.ValidFor > 0:
 		c.currentSigner().Presign(req, r.ValidFrom, r.ValidFor)
-	} else {
+	default:
 		c.currentSigner().Sign(req, now)
 	}
 	return req

@@ -286,6 +286,9 @@ func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([
 	if err != nil || sameSecret && next.HasSettingsOf(&was) {
 		return nil, err
 	}
+	if !sameSecret {
+		next.Tags = slices.DeleteFunc(next.Tags, func(tag metadata.Pair) bool { return tag.Name == metadata.ImportDigestTag })
+	}
 	// An admin key may give itself one at the last moment.
 	mayHaveFurther := old.Admin || slices.ContainsFunc(old.AccessKeys, func(a AccessKey) bool { return a.ID != old.AccessKey })
 	return []metadata.Command{{PutKey: &metadata.PutKey{Key: next, Replace: true, Was: &was, Alone: !sameSecret && mayHaveFurther}}}, nil

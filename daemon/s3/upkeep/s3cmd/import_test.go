@@ -17,6 +17,7 @@ func TestAWrongImportIsRefusedBeforeAnyRequest(t *testing.T) {
 		"http://root:hunter2@minio":           "--credentials FILE",
 		"http://minio/photos?token=hunter2":   "weedd s3 import http://minio BUCKET",
 		"http://minio --follow --finish":      "only one of",
+		"http://minio --iam a --users":        "only one of --users and --iam",
 		"http://minio --iam /no.zip":          "--iam: ",
 		"http://minio --as-is":                "needs --finish",
 		"http://minio --parallel 0":           "between 1 and",

@@ -2,41 +2,56 @@ package s3cmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/admin"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/upkeep/s3import"
+	"weedd/daemon/s3/upkeep/s3import/accesscheck"
 	"weedd/daemon/s3/upkeep/s3import/minioiam"
 	"weedd/volume"
 )
 
+// usersPause is the least time between two fetches of --follow.
+const usersPause = 5 * time.Minute
+
 // userOptions are the flags of s3 import that concern users.
 type userOptions struct {
-	iam string
+	iam        string
+	fetchUsers bool
 }
 
 // userState is what a run knows of the source's users.
 type userState struct {
-	users *minioiam.Export // nil without --iam
+	users     *minioiam.Export // from the file, or as last brought; may be nil
+	broughtAt time.Time
 }
 
 // userReport is the part of the report that concerns users.
 type userReport struct {
-	Users *minioiam.Result `json:"users,omitempty"`
+	Users  *minioiam.Result         `json:"users,omitempty"`
+	Access []accesscheck.Difference `json:"access,omitempty"`
 }
 
 func (o *userOptions) addUserFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
+	f.BoolVar(&o.fetchUsers, "users", false, "fetch MinIO's users and service accounts, and keep their keys up to date until the finish")
 	f.StringVar(&o.iam, "iam", "", "zip `file` of \"mc admin cluster iam export\", whose users and service accounts become keys")
 }
 
 // userWords returns the flags that the next command must repeat.
 func (o *userOptions) userWords() []string {
+	if o.fetchUsers {
+		return []string{"--users"}
+	}
 	if o.iam == "" {
 		return nil
 	}
@@ -48,6 +63,9 @@ func (r *importRun) prepareUsers() (err error) {
 	if !r.cmd.Flags().Changed("iam") {
 		return nil
 	}
+	if r.fetchUsers {
+		return errors.New("give only one of --users and --iam")
+	}
 	if err := command.CheckPrivate(r.iam); err != nil {
 		return fmt.Errorf("--iam: %w", err)
 	}
@@ -57,33 +75,116 @@ func (r *importRun) prepareUsers() (err error) {
 	return nil
 }
 
-func (r *importRun) bringsUsers() bool { return r.users != nil }
+func (r *importRun) bringsUsers() bool { return (r.fetchUsers || r.iam != "") && !r.abort && !r.asIs }
 
-// addUsers brings the users, once in each run and before the buckets.
-func (r *importRun) addUsers(ctx context.Context) error {
-	if r.users == nil {
-		return nil
+func (r *importRun) adminAPI() minioiam.Server {
+	ask := func(ctx context.Context, call string, query url.Values) ([]byte, error) {
+		return s3import.AskAdmin(ctx, r.Server, call, query)
 	}
-	return s3import.Repeat(ctx, func() error {
-		result, err := r.users.Apply(ctx, r.Store, r.dryRun)
-		r.report.Users = &result
-		return err
-	})
+	return minioiam.Server{Ask: ask, Secret: r.Server.Signer.Secret}
 }
 
-// checkUsers compares the users of both sides. It changes nothing.
-func (r *importRun) checkUsers(context.Context) []s3import.Check {
-	if !r.bringsUsers() {
+// addUsers brings the users. With --users, a later call in the same run brings their changes, unless it is too soon.
+func (r *importRun) addUsers(ctx context.Context) error {
+	isRepeated := !r.broughtAt.IsZero()
+	if !r.bringsUsers() || isRepeated && (!r.fetchUsers || time.Since(r.broughtAt) < usersPause) {
 		return nil
 	}
-	return []s3import.Check{{Name: "users", Outcome: s3import.NotRun, Detail: "the file of --iam is not compared with the source"}}
+	users, err := r.readUsers(ctx)
+	if err != nil {
+		return err
+	}
+	if !isRepeated || len(r.users.Differences(users)) > 0 { // each comparison of secrets is an event
+		result, err := r.applyUsers(ctx, users, minioiam.Options{DryRun: r.dryRun, Follow: r.fetchUsers && len(r.Pending()) > 0})
+		r.report.Users = &result
+		if err != nil {
+			return err
+		}
+	}
+	r.users, r.broughtAt = users, time.Now()
+	return nil
+}
+
+func (r *importRun) readUsers(ctx context.Context) (*minioiam.Export, error) {
+	if !r.fetchUsers {
+		return r.adminAPI().Complete(ctx, r.users)
+	}
+	users, err := r.adminAPI().Fetch(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("the source did not give its users, so no key was changed; --users needs a MinIO, and the credentials of its root user: %w", err)
+	}
+	return users, nil
+}
+
+func (r *importRun) applyUsers(ctx context.Context, users *minioiam.Export, o minioiam.Options) (result minioiam.Result, err error) {
+	o.Source = r.Server.Endpoint
+	err = s3import.Repeat(ctx, func() error {
+		result, err = users.Apply(ctx, r.Store, o)
+		return err
+	})
+	return result, err
+}
+
+// checkUsers compares the users of both sides, and what they may read. It changes nothing.
+func (r *importRun) checkUsers(ctx context.Context) (checks []s3import.Check) {
+	check := s3import.Check{Name: "users", Outcome: s3import.NotRun, Detail: "it needs --users"}
+	if r.bringsUsers() {
+		check.Detail = "the source's users are as they were brought"
+		check.End(r.compareUsers(ctx, &check))
+	}
+	if r.bringsUsers() || r.IsMinIO() {
+		checks = append(checks, check)
+	}
+	return append(checks, r.checkAccess(ctx))
+}
+
+// compareUsers compares a fresh export with the one that this run has brought, or else with weedd's keys.
+func (r *importRun) compareUsers(ctx context.Context, check *s3import.Check) error {
+	fresh, err := r.adminAPI().Fetch(ctx)
+	switch {
+	case err != nil && r.fetchUsers:
+		return fmt.Errorf("fetch the users: %v", err) // not wrapped: with --users a refusal is a failure too
+	case err != nil:
+		return fmt.Errorf("the source gives no export, so %s may be out of date; it is from %s: %w", r.iam, r.users.Written().Format(time.RFC3339), err)
+	}
+	var differences []string
+	if r.broughtAt.IsZero() {
+		var result minioiam.Result
+		result, err = r.applyUsers(ctx, fresh, minioiam.Options{DryRun: true, Follow: true})
+		r.users, differences = fresh, result.Differences()
+	} else {
+		differences = r.users.Differences(fresh)
+	}
+	for _, d := range differences {
+		check.Differ("%s", d)
+		check.Detail = "until the finish, an import with --users and without --iam brings the source's changes"
+	}
+	return err
+}
+
+func (r *importRun) checkAccess(ctx context.Context) (check s3import.Check) {
+	gateway, err := r.admin.Gateway(ctx)
+	if err != nil {
+		return s3import.Check{Name: accesscheck.Name, Outcome: s3import.NotRun, Failed: !errors.Is(err, admin.ErrNoGateway), Detail: err.Error()}
+	}
+	c := accesscheck.Comparison{Source: r.Server, Gateway: gateway, Store: r.Store}
+	for _, b := range r.Buckets {
+		if b.State == s3import.Importing || b.State == s3import.Finished && !r.finish {
+			c.Buckets = append(c.Buckets, b.Name)
+		}
+	}
+	if r.users != nil {
+		c.Keys = r.users.Keys()
+	}
+	check, r.report.Access = c.Run(ctx)
+	return check
 }
 
 func (r *importRun) userNotes() []s3import.Note {
 	if !r.IsMinIO() || r.bringsUsers() {
 		return nil
 	}
-	return []s3import.Note{{Topic: "users", Text: "They come only with --iam FILE. This writes the file: mc admin cluster iam export ALIAS"}}
+	return []s3import.Note{{Topic: "users", Text: "They come only with --users. Without it, keys of an earlier run stay as they are, even if the source has revoked them."}}
 }
 
 // userFailure returns an error if a user could not come.
@@ -98,14 +199,21 @@ func (r *importReport) addUserSections(b *strings.Builder) {
 	if r.Users != nil {
 		addSection(b, "Users", userLines(r.Users, r.DryRun))
 	}
+	var lines []string
+	for _, d := range r.Access {
+		lines = append(lines, d.String())
+	}
+	addSection(b, "Access that differs", lines)
 }
+
+var plannedOutcomes = map[string]string{minioiam.Added: "to add", minioiam.Updated: "to update"}
 
 // userLines returns the keys by their outcome, and then all notes.
 func userLines(users *minioiam.Result, dryRun bool) (lines []string) {
 	keys, notes := map[string][]string{}, slices.Clone(users.Notes)
 	for _, key := range users.Keys {
-		if dryRun && key.Outcome == minioiam.Added {
-			key.Outcome = "to add"
+		if planned := plannedOutcomes[key.Outcome]; dryRun && planned != "" {
+			key.Outcome = planned
 		}
 		keys[key.Outcome] = append(keys[key.Outcome], key.Name)
 		for _, note := range key.Notes {

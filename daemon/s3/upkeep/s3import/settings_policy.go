@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/upkeep/s3import/minioiam"
 )
 
 // takePolicy takes each statement wholly, or not at all. If a denial cannot come, no allowance does.
@@ -51,7 +52,18 @@ func (s *settings) takePolicy(document []byte) (bool, error) {
 		return false, sentence(fmt.Sprintf("It has %d bytes; the limit is %d.", len(document), policy.MaxSize))
 	}
 	s.Policy = string(document)
+	s.noteNewAccess(len(taken) > len(denials))
 	return true, nil
+}
+
+// noteNewAccess says where the same policy may admit more here than at the source.
+func (s *settings) noteNewAccess(allows bool) {
+	if minioiam.DependsOnConnection(s.Policy) {
+		s.note("It %s", minioiam.ProxyWarning)
+	}
+	if s.isMinIO && allows {
+		s.note("What it allows to everybody, weedd also allows to all keys. MinIO allows it only to anonymous requests.")
+	}
 }
 
 // statementsOf returns the statements of a policy, each in one line.
@@ -97,8 +109,8 @@ func (s *settings) translate(text json.RawMessage) (json.RawMessage, error) {
 	return s.widen(text, statement)
 }
 
-// widen makes a denial cover what it does at MinIO. There the plain actions decide about versions too, and BUCKET/* also
-// matches the bucket itself.
+// widen makes a denial cover what it does at MinIO. There the plain actions decide about versions too, BUCKET/* also
+// matches the bucket itself, and BUCKET/bob also matches the object bob/.
 func (s *settings) widen(text json.RawMessage, denial policy.Statement) (json.RawMessage, error) {
 	var statement map[string]any
 	if err := json.Unmarshal(text, &statement); err != nil {
@@ -122,6 +134,11 @@ func (s *settings) widen(text json.RawMessage, denial policy.Statement) (json.Ra
 	}
 	if !denial.Resources.Not && slices.Contains(denial.Resources.Members, s.Name+"/*") {
 		add("Resource", "arn:aws:s3:::"+s.Name)
+	}
+	for _, pattern := range denial.Resources.Members {
+		if !denial.Resources.Not && minioiam.AlsoMatchesFolder(pattern) {
+			add("Resource", "arn:aws:s3:::"+pattern+"/")
+		}
 	}
 	return json.Marshal(statement)
 }

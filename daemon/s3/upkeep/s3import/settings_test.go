@@ -168,6 +168,17 @@ func TestALifecycleRuleComesWhollyOrNotAtAll(t *testing.T) {
 	wantNotes(t, s, "<ID>tier</ID>", "<ID>odd</ID>", "rest until")
 }
 
+func TestAPolicyOfMinIOAdmitsNobodyNewWithoutANote(t *testing.T) {
+	t.Parallel()
+	const reads = `"Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/`
+	s, err := readSettings(t, true, answers{"policy": `{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", ` + reads + `bob"},
+		{"Effect": "Allow", ` + reads + `*", "Condition": {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}}]}`})
+	if err != nil || !strings.Contains(s.Policy, `photos/bob/"`) {
+		t.Fatalf("%s: %v", s.Policy, err)
+	}
+	wantNotes(t, s, "only to anonymous", "access.proxies", "to all keys.")
+}
+
 func TestNoRightGrowsByABucketPolicy(t *testing.T) {
 	t.Parallel()
 	statement := func(effect, principal, action, key, more string) string {
@@ -189,8 +200,8 @@ func TestNoRightGrowsByABucketPolicy(t *testing.T) {
 	}{
 		"public":                 {false, nil, "cat old-secret secret", nil},
 		"a denial":               {false, []string{statement("Deny", "*", "s3:GetObject", "secret", "")}, "cat old-secret", nil},
-		"a denial of MinIO":      {true, []string{statement("Deny", "*", "s3:GetObject", "secret", "")}, "cat", []string{"only to anonymous"}},
-		"a wide denial of MinIO": {true, []string{statement("Deny", "*", "s3:*", "*", ""), listing}, "", []string{"only to anonymous"}},
+		"a denial of MinIO":      {true, []string{statement("Deny", "*", "s3:GetObject", "secret", "")}, "cat", []string{"only to anonymous", "to all keys."}},
+		"a wide denial of MinIO": {true, []string{statement("Deny", "*", "s3:*", "*", ""), listing}, "", []string{"only to anonymous", "to all keys."}},
 		"a wide denial":          {false, []string{statement("Deny", "*", "s3:*", "*", ""), listing}, "list", nil},
 		"a denial for a key":     {false, []string{statement("Deny", "alice", "s3:PutObject", "*", "")}, "cat old-secret secret", []string{"names alice"}},
 		"an unknown allowance":   {false, []string{statement("Allow", "*", "s3:PutObject", "*", unknown)}, "cat old-secret secret", []string{"SourceVpc"}},

@@ -1,10 +1,13 @@
 package minioiam
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
@@ -14,6 +17,8 @@ import (
 const (
 	Added     = "added"
 	Unchanged = "unchanged" // an earlier run has added it
+	Updated   = "updated"   // it has changed at the source
+	Gone      = "gone"      // the source no longer has it, and it is disabled
 	Disabled  = "disabled"  // it is there, and waits for a review
 	Exists    = "exists"    // another key is in its way, and stays as it is
 	Refused   = "refused"
@@ -23,6 +28,8 @@ const (
 type Result struct {
 	Keys  []Key    `json:"keys"`
 	Notes []string `json:"notes"` // sentences that are about no single key
+
+	changed []string // the names of the keys that were added, updated or disabled
 }
 
 // Key says what has become of one user or service account.
@@ -35,148 +42,235 @@ type Key struct {
 // Problems counts the keys that need the operator.
 func (r Result) Problems() (count int) {
 	for _, k := range r.Keys {
-		if k.Outcome != Added && k.Outcome != Unchanged {
+		if k.Outcome == Disabled || k.Outcome == Exists || k.Outcome == Refused {
 			count++
 		}
 	}
 	return count
 }
 
-// Apply adds the keys that are missing, each in one step, and changes no other. It is safe to repeat. store must
-// have an admin's rights.
-func (e *Export) Apply(ctx context.Context, store metadata.Store, dryRun bool) (Result, error) {
-	result := Result{Keys: append([]Key{}, e.refused...), Notes: slices.Compact(slices.Sorted(slices.Values(e.notes)))}
-	r := run{store: store, dryRun: dryRun}
-	if err := r.readKeys(ctx); err != nil {
-		return result, err
-	}
-	for _, planned := range e.keys {
-		delete(r.notInExport, planned.Key.Name)
-		key, err := r.add(ctx, planned)
-		if err != nil {
-			return result, fmt.Errorf("add key %s: %w", planned.Key.Name, err)
+// Differences names the keys that a dry run has found to differ from the export.
+func (r Result) Differences() (sentences []string) {
+	for _, k := range r.Keys {
+		switch isChanged := slices.Contains(r.changed, k.Name); {
+		case isChanged && k.Outcome == Gone:
+			sentences = append(sentences, fmt.Sprintf("key %s is gone at the source", k.Name))
+		case isChanged:
+			sentences = append(sentences, fmt.Sprintf("key %s is new or has changed at the source", k.Name))
+		case k.Outcome == Exists, k.Outcome == Refused:
+			sentences = append(sentences, fmt.Sprintf("key %s: %s", k.Name, strings.Join(k.Notes, " ")))
 		}
-		result.Keys = append(result.Keys, key)
 	}
-	slices.SortStableFunc(result.Keys, func(a, b Key) int { return strings.Compare(a.Name, b.Name) })
-	if len(r.notInExport) > 0 {
-		result.Notes = append(result.Notes, fmt.Sprintf("These keys with policies are not in the export, and stay as they are: %s. "+
-			"If one is of a user that MinIO no longer has, run weedd s3 key remove NAME.", strings.Join(sortedNames(r.notInExport), ", ")))
-	}
-	bucket, err := firstNativeBucket(ctx, store)
-	if bucket != "" {
-		result.Notes = append(result.Notes, fmt.Sprintf("This store has buckets that were not imported, such as %q. Policies such as readwrite cover these too.", bucket))
-	}
-	return result, err
+	return sentences
 }
 
-// firstNativeBucket returns the name of a bucket that no import has created, or "".
-func firstNativeBucket(ctx context.Context, store metadata.Store) (string, error) {
-	page := metadata.Page{Limit: metadata.MaxPage}
-	for {
-		answer, err := store.Ask(ctx, metadata.Query{Caller: admin, ListBuckets: &page})
-		for _, b := range answer.Buckets {
-			if b.Import.Source == "" {
-				return b.Name, nil
-			}
-			page.After = b.Name
-		}
-		if err != nil || !answer.More {
-			return "", err
-		}
+// Options say how an export is applied.
+type Options struct {
+	Source string // the URL of the MinIO
+	DryRun bool
+	// Follow also updates the keys that came from Source, and disables those that the export lacks. It spares edited keys.
+	Follow bool
+}
+
+// Apply adds the keys that are missing, each in one step. It is safe to repeat. store must have an admin's rights.
+func (e *Export) Apply(ctx context.Context, store metadata.Store, o Options) (Result, error) {
+	r := run{Options: o, store: store, present: map[string]metadata.Key{}, holders: map[string]string{}}
+	r.result = Result{Keys: append([]Key{}, e.refused...), Notes: slices.Compact(slices.Sorted(slices.Values(e.notes)))}
+	err := r.readKeys(ctx)
+	if err == nil {
+		err = r.readBuckets(ctx)
 	}
+	if err == nil {
+		err = r.applyAll(ctx, e.keys)
+	}
+	slices.SortStableFunc(r.result.Keys, func(a, b Key) int { return strings.Compare(a.Name, b.Name) })
+	return r.result, err
 }
 
 // run is one call of Apply.
 type run struct {
-	store       metadata.Store
-	dryRun      bool
-	present     map[string]bool   // the names of the store's keys
-	holders     map[string]string // the name of the key of each access key
-	notInExport map[string]bool   // the store's keys that have policies, as imported ones do; Apply removes those of the export
-}
-
-func (r *run) readKeys(ctx context.Context) error {
-	answer, err := metadata.ListKeys(ctx, r.store, admin, metadata.KeyPage{WithoutTags: true})
-	r.present, r.holders, r.notInExport = map[string]bool{}, map[string]string{}, map[string]bool{}
-	for _, key := range answer.Keys {
-		r.remember(key)
-		if len(key.Policies.Names) > 0 {
-			r.notInExport[key.Name] = true
-		}
-	}
-	return err
+	Options
+	store        metadata.Store
+	present      map[string]metadata.Key // by name
+	holders      map[string]string       // the name of the key of each access key
+	isOnlySource bool                    // buckets have come from Source, and from no other
+	result       Result
 }
 
 var admin = metadata.Caller{Admin: true}
 
+func (r *run) readKeys(ctx context.Context) error {
+	answer, err := metadata.ListKeys(ctx, r.store, admin, metadata.KeyPage{})
+	for _, key := range answer.Keys {
+		r.remember(key)
+	}
+	return err
+}
+
+func (r *run) readBuckets(ctx context.Context) error {
+	first := map[string]string{} // the first bucket of each source
+	for page, more := (metadata.Page{Limit: metadata.MaxPage}), true; more; {
+		answer, err := r.store.Ask(ctx, metadata.Query{Caller: admin, ListBuckets: &page})
+		if err != nil {
+			return err
+		}
+		for _, b := range answer.Buckets {
+			first[b.Import.Source], page.After = cmp.Or(first[b.Import.Source], b.Name), b.Name
+		}
+		more = answer.More
+	}
+	r.isOnlySource = first[r.Source] != ""
+	for _, source := range sortedNames(first) {
+		if source == "" {
+			r.note("This store has buckets that were not imported, such as %q. Policies such as readwrite cover these too.", first[source])
+		} else if source != r.Source {
+			r.isOnlySource = false
+			r.note("This store has buckets from %s, such as %q. Policies such as readwrite cover these too.", source, first[source])
+		}
+	}
+	return nil
+}
+
+func (r *run) note(format string, args ...any) {
+	r.result.Notes = append(r.result.Notes, fmt.Sprintf(format, args...))
+}
+
 func (r *run) remember(key metadata.Key) {
-	r.present[key.Name] = true
+	for _, a := range r.present[key.Name].AllAccessKeys() {
+		delete(r.holders, a.ID)
+	}
+	r.present[key.Name] = key
 	for _, a := range key.AllAccessKeys() {
 		r.holders[a.ID] = key.Name
 	}
 }
 
-func (r *run) add(ctx context.Context, planned plannedKey) (Key, error) {
-	name := planned.Key.Name
-	if r.present[name] {
-		return r.compare(ctx, planned)
+func (r *run) applyAll(ctx context.Context, keys []plannedKey) error {
+	notInExport := maps.Clone(r.present)
+	for _, planned := range keys {
+		delete(notInExport, planned.Key.Name)
+		if err := r.freeAccessKeys(ctx, planned); err != nil {
+			return fmt.Errorf("move access keys to key %s: %w", planned.Key.Name, err)
+		}
 	}
+	for _, planned := range keys {
+		key, err := r.apply(ctx, planned)
+		if err != nil {
+			return fmt.Errorf("add key %s: %w", planned.Key.Name, err)
+		}
+		r.result.Keys = append(r.result.Keys, key)
+	}
+	return r.retireAll(ctx, notInExport)
+}
+
+func (r *run) read(ctx context.Context, name string) (storedKey, error) {
+	answer, err := r.store.Ask(ctx, metadata.Query{Caller: admin, GetKey: &name})
+	if err != nil {
+		return storedKey{}, err
+	}
+	return storedKey{*answer.Key, answer.Policies}, nil
+}
+
+// put stores a key with its origin. was is the key that it replaces, or nil.
+func (r *run) put(ctx context.Context, c metadata.PutKey, state string, was *metadata.Key) error {
+	c.Replace, c.Was = was != nil, was
+	c.Key.Further = slices.Clone(c.Key.Further)
+	for i, a := range c.Key.Further {
+		if a.Created.IsZero() {
+			c.Key.Further[i].Created = time.Now().UTC()
+		}
+	}
+	c.Key.Tags = storedKey{c.Key, c.Policies}.originTags(r.Source, state)
+	if !r.DryRun {
+		if _, err := r.store.Do(ctx, metadata.Command{Caller: admin, PutKey: &c}); err != nil && !r.hasArrived(ctx, c.Key, err) {
+			return err
+		}
+	}
+	r.remember(c.Key)
+	if was == nil || len(was.Tags) > 0 { // otherwise the key only gets its origin
+		r.result.changed = append(r.result.changed, c.Key.Name)
+	}
+	return nil
+}
+
+// hasArrived reports whether a change was refused only because it was sent twice.
+func (r *run) hasArrived(ctx context.Context, key metadata.Key, refusal error) bool {
+	if s3error.CodeOf(refusal) != s3error.PreconditionFailed {
+		return false
+	}
+	stored, err := r.read(ctx, key.Name)
+	return err == nil && stored.HasSettingsOf(&key)
+}
+
+func (r *run) apply(ctx context.Context, planned plannedKey) (Key, error) {
+	name := planned.Key.Name
 	for _, a := range planned.Key.AllAccessKeys() {
-		if other := r.holders[a.ID]; other != "" {
+		if other := r.holders[a.ID]; other != "" && other != name {
 			return Key{name, Exists, []string{fmt.Sprintf("It is not imported, because key %s has its access key %q. "+
 				"If that is no longer needed there, remove it with weedd s3 key access remove, and repeat the import.", other, a.ID)}}, nil
 		}
 	}
+	if _, exists := r.present[name]; exists {
+		return r.update(ctx, planned)
+	}
 	if len(r.present) >= metadata.MaxKeys {
 		return Key{name, Refused, []string{fmt.Sprintf("A store has at most %d keys.", metadata.MaxKeys)}}, nil
 	}
-	if !r.dryRun {
-		_, err := r.store.Do(ctx, metadata.Command{Caller: admin, PutKey: &planned.PutKey})
-		if s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the command was sent twice, or somebody else was faster
-			return r.compare(ctx, planned)
-		}
-		if err != nil {
-			return Key{}, err
-		}
+	err := r.put(ctx, planned.PutKey, planned.state, nil)
+	if s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the command was sent twice, or somebody else was faster
+		return r.update(ctx, planned)
 	}
-	r.remember(planned.Key)
-	if planned.forReview {
-		return Key{name, Disabled, planned.notes}, nil
-	}
-	return Key{name, Added, planned.notes}, nil
+	return planned.reportAs(Added), err
 }
 
-// compare returns the outcome for a key whose name the store has already.
-func (r *run) compare(ctx context.Context, planned plannedKey) (Key, error) {
-	want := planned.Key
-	answer, err := r.store.Ask(ctx, metadata.Query{Caller: admin, GetKey: &want.Name})
+// reportAs returns the report of a key that is stored as planned.
+func (p plannedKey) reportAs(outcome string) Key {
+	if p.forReview() {
+		outcome = Disabled
+	}
+	return Key{p.Key.Name, outcome, p.notes}
+}
+
+// update deals with a key whose name the store has already.
+func (r *run) update(ctx context.Context, planned plannedKey) (Key, error) {
+	stored, err := r.read(ctx, planned.Key.Name)
 	if err != nil {
 		return Key{}, err
 	}
-	if planned.forReview { // the operator may have enabled it
-		want.Disabled = answer.Key.Disabled
-	}
-	sameAccessKeys, err := r.hasAccessKeys(ctx, answer.Key, want.AccessKeys())
-	var difference string
+	difference, err := r.difference(ctx, stored, planned)
 	switch {
 	case err != nil:
 		return Key{}, err
-	case !sameAccessKeys:
-		difference = "other access keys or secrets"
-	case !slices.Equal(answer.Policies, planned.Policies):
-		difference = "other policies"
-	case !want.HasSettingsOf(answer.Key):
-		difference = "other settings"
-	case planned.forReview && want.Disabled:
-		return Key{want.Name, Disabled, planned.notes}, nil
-	case planned.forReview:
-		return Key{Name: want.Name, Outcome: Unchanged}, nil
-	default:
-		return Key{want.Name, Unchanged, planned.notes}, nil
+	case r.mayChange(stored) && (difference != "" || tagOf(stored.Key, stateTag) != planned.state):
+		return planned.reportAs(Updated), r.put(ctx, planned.PutKey, planned.state, &stored.Key)
+	case difference != "":
+		return Key{stored.Name, Exists, []string{fmt.Sprintf("A key of this name exists with %s, and stays as it is. "+
+			"To replace it, run weedd s3 key remove %s, and repeat the import.", difference, stored.Name)}}, nil
+	case r.Follow && len(stored.Tags) == 0: // 0.5.0 has imported it, and from now on it follows
+		err = r.put(ctx, metadata.PutKey{Key: stored.Key, Policies: stored.policies}, planned.state, &stored.Key)
 	}
-	return Key{want.Name, Exists, []string{fmt.Sprintf("A key of this name exists with %s, and stays as it is. "+
-		"To replace it, run weedd s3 key remove %s, and repeat the import.", difference, want.Name)}}, nil
+	if planned.forReview() && !stored.Disabled {
+		return Key{stored.Name, Unchanged, planned.doubts}, err
+	}
+	return planned.reportAs(Unchanged), err
+}
+
+// difference says how a stored key differs from the planned one, or returns "".
+func (r *run) difference(ctx context.Context, stored storedKey, planned plannedKey) (string, error) {
+	want := planned.Key
+	if planned.forReview() && tagOf(stored.Key, stateTag) != enabled { // the operator may have enabled it
+		want.Disabled = stored.Disabled
+	}
+	stored.Tags = otherTags(stored.Key)
+	switch same, err := r.hasAccessKeys(ctx, &stored.Key, want.AccessKeys()); {
+	case !same:
+		return "other access keys or secrets", err
+	case !slices.Equal(stored.policies, planned.Policies):
+		return "other policies", nil
+	case !want.HasSettingsOf(&stored.Key):
+		return "other settings", nil
+	}
+	return "", nil
 }
 
 // hasAccessKeys reports whether a stored key has exactly these. It asks for secrets only if all else agrees, since the masters record that.

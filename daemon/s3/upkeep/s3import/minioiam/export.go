@@ -25,6 +25,8 @@ type assets struct {
 
 	userPolicies, groupPolicies map[string]mapping
 	stsUsers, stsGroups         map[string]mapping // of LDAP and OpenID Connect
+
+	written time.Time
 }
 
 type document struct {
@@ -46,9 +48,9 @@ type mapping struct {
 type serviceAccount struct {
 	Parent, SecretKey, Status string
 	Groups                    []string
-	Claims                    map[string]any
+	Claims                    map[string]any // nil before 2024-09-22
 	SessionPolicy             *document
-	Expiration                time.Time // none is the year 1 or 1970
+	Expiration                *time.Time // never is the year 1 or 1970; nil if it is not known
 }
 
 // Read reads an export, and translates it. Its errors quote nothing of the content, which has secrets.
@@ -57,14 +59,17 @@ func Read(path string) (*Export, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, err := readAssets(path, info)
+	a, err := readFile(path, info)
 	if err != nil {
 		return nil, fmt.Errorf("%s is no usable export of MinIO's users: %w; make one with: mc admin cluster iam export ALIAS", path, err)
 	}
 	return translate(a), nil
 }
 
-func readAssets(path string, info os.FileInfo) (*assets, error) {
+// Written returns when MinIO made the export.
+func (e *Export) Written() time.Time { return e.assets.written }
+
+func readFile(path string, info os.FileInfo) (*assets, error) {
 	switch {
 	case !info.Mode().IsRegular():
 		return nil, errors.New("it is no regular file")
@@ -76,6 +81,10 @@ func readAssets(path string, info os.FileInfo) (*assets, error) {
 		return nil, err
 	}
 	defer archive.Close()
+	return readAssets(&archive.Reader)
+}
+
+func readAssets(archive *zip.Reader) (*assets, error) {
 	var a assets
 	for _, file := range []struct {
 		name     string
@@ -103,10 +112,11 @@ func readAssets(path string, info os.FileInfo) (*assets, error) {
 	if len(a.users) > metadata.MaxKeys || len(a.accounts) > metadata.MaxKeys*metadata.MaxAccessKeysOfKey {
 		return nil, fmt.Errorf("it has more users or service accounts than fit into the %d keys of a store", metadata.MaxKeys)
 	}
+	a.written = archive.File[0].Modified.UTC()
 	return &a, nil
 }
 
-func readJSON(archive *zip.ReadCloser, name string, content any) error {
+func readJSON(archive *zip.Reader, name string, content any) error {
 	file, err := archive.Open(name)
 	if err != nil {
 		return err

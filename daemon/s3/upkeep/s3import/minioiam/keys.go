@@ -14,6 +14,7 @@ import (
 
 // Export has the keys that MinIO's users and service accounts become.
 type Export struct {
+	assets  *assets
 	keys    []plannedKey
 	refused []Key
 	notes   []string
@@ -22,8 +23,20 @@ type Export struct {
 // plannedKey is a key, as one command adds it.
 type plannedKey struct {
 	metadata.PutKey
-	notes     []string
-	forReview bool // it is disabled until the operator has read its notes
+	notes  []string
+	doubts []string // the notes that still matter after a review
+	state  string   // see stateTag
+}
+
+// forReview reports whether the key is disabled until the operator has read its notes.
+func (p plannedKey) forReview() bool { return strings.HasPrefix(p.state, inReview) }
+
+// Keys returns all keys with their secrets.
+func (e *Export) Keys() (keys []metadata.PutKey) {
+	for _, planned := range e.keys {
+		keys = append(keys, planned.PutKey)
+	}
+	return keys
 }
 
 // holder is a user or a service account that gets a key of its own.
@@ -51,7 +64,7 @@ var ofRoot = policy{name: "root", statements: []statement{
 var localClaims = []string{"accessKey", "parent", "exp", "sa-policy", "sessionPolicy", "sessionPolicy-extracted"}
 
 func translate(a *assets) *Export {
-	e := &Export{}
+	e := &Export{assets: a}
 	e.note("The export lacks the secret of MinIO's root user. If applications use it, add a key for them with weedd s3 key add.")
 	inheriting := map[string][]metadata.AccessKey{}
 	for _, name := range sortedNames(a.accounts) {
@@ -128,7 +141,10 @@ func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.Acce
 		h.doubts = append(h.doubts, fmt.Sprintf("It is a service account of %q with a policy of its own. The key may do what both allow, "+
 			"or less where their wildcards, NotResource or conditions overlap. It will not follow changes of that user.", account.Parent))
 	}
-	if account.Expiration.Unix() > 0 {
+	if account.Expiration == nil {
+		h.doubts = append(h.doubts, "The export does not say whether it expires, and the source does not tell. Keys do not expire here. "+
+			"Look it up with mc admin user svcacct info.")
+	} else if account.Expiration.Unix() > 0 {
 		h.doubts = append(h.doubts, fmt.Sprintf("At MinIO it is valid until %s, but keys do not expire here. From then on it must be disabled or removed.",
 			account.Expiration.UTC().Format(time.RFC3339)))
 	}
@@ -144,7 +160,7 @@ func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.Acce
 // ownPolicy returns nil if the account has all rights of its user.
 func (account serviceAccount) ownPolicy() *document {
 	switch d := account.SessionPolicy; {
-	case d == nil && account.Claims["sa-policy"] != "inherited-policy":
+	case d == nil && account.Claims != nil && account.Claims["sa-policy"] != "inherited-policy":
 		return &document{}
 	case d == nil, d.Version == "" && len(d.Statement) == 0: // what is left of a policy that was removed
 		return nil
@@ -175,14 +191,17 @@ func (e *Export) add(h holder) {
 		} else if key.Name != h.name {
 			notes = append(notes, fmt.Sprintf("It is MinIO's %q, which cannot be the name of a key. Its access keys stay the same.", h.name))
 		}
+		state := enabled
 		if h.disabled {
+			state = disabled
 			notes = append(notes, "It is disabled, as at MinIO.")
 		} else if len(doubts) > 0 {
+			state = inReview + digestOf(doubts)
 			notes = append(notes, fmt.Sprintf("It is disabled for review. See its policies with: weedd s3 key policy list %s --json. If you agree: weedd s3 key enable %[1]s", key.Name))
 		}
 		notes = append(notes, metadata.DenialWarnings(key.Name, policies)...)
 		put := metadata.PutKey{Key: key.WithFirst(accessKeys[0]), Policies: policies, Whole: true}
-		e.keys = append(e.keys, plannedKey{put, notes, key.Disabled && !h.disabled})
+		e.keys = append(e.keys, plannedKey{put, notes, doubts, state})
 	}
 }
 
@@ -197,7 +216,10 @@ func (e *Export) policiesOf(h holder) (policies []metadata.KeyPolicy, doubts []s
 		}
 	}
 	if h.allows("s3:PutObject") {
-		e.note("MinIO ignores the ACL of an upload. Here an upload with a public ACL needs s3:PutObjectAcl, which no imported key has, and one with tags needs s3:PutObjectTagging.")
+		e.note("In a bucket that is not like MinIO, an upload with a public ACL needs s3:PutObjectAcl, which no imported key has, and one with tags needs s3:PutObjectTagging.")
+	}
+	if h.allows("s3:GetBucketPolicy") || h.allows("s3:PutBucketCORS") {
+		e.note("Here a key with s3:GetBucketPolicy on an object's path may read that object's ACL, and one with s3:PutBucketCors may set CORS rules. s3:* has both.")
 	}
 	if err := metadata.CheckKeyPolicies(policies); err != nil {
 		return nil, append(doubts, "It has no policies, because they do not fit into one key. "+err.Error()+" Give it shorter ones with weedd s3 key policy put.")
@@ -220,12 +242,12 @@ func nameFor(name string) string {
 	return fmt.Sprintf("%.*s-%x", maxLength-hashLength-1, fit, hash[:hashLength/2])
 }
 
-// noteStrangers reports the policies that are attached to users and groups of an identity provider. It removes all others from
-// the mappings of a.
+// noteStrangers reports the policies that are attached to users and groups of an identity provider.
 func (e *Export) noteStrangers(a *assets) {
-	maps.DeleteFunc(a.userPolicies, func(name string, _ mapping) bool { return a.users[name] != user{} })
-	maps.DeleteFunc(a.groupPolicies, func(name string, _ mapping) bool { return a.groups[name].Status != "" })
-	for _, mappings := range []map[string]mapping{a.userPolicies, a.groupPolicies, a.stsUsers, a.stsGroups} {
+	users, groups := maps.Clone(a.userPolicies), maps.Clone(a.groupPolicies)
+	maps.DeleteFunc(users, func(name string, _ mapping) bool { return a.users[name] != user{} })
+	maps.DeleteFunc(groups, func(name string, _ mapping) bool { return a.groups[name].Status != "" })
+	for _, mappings := range []map[string]mapping{users, groups, a.stsUsers, a.stsGroups} {
 		for _, name := range sortedNames(mappings) {
 			e.note(fmt.Sprintf("%q has the policies %q, but gets no key, since it signs in through LDAP, OpenID Connect or STS. For OpenID Connect see weedd s3 key trust.", name, mappings[name].Policy))
 		}

@@ -75,7 +75,7 @@ func (l *lab) apply(path string, dryRun bool) Result {
 	l.Helper()
 	e, err := Read(path)
 	l.check(err)
-	result, err := e.Apply(l.Context(), l, dryRun)
+	result, err := e.Apply(l.Context(), l, Options{Source: source, DryRun: dryRun})
 	l.check(err)
 	return result
 }
@@ -101,7 +101,10 @@ func (l *lab) expect(keyName, requests string) {
 	}
 }
 
-const realExport = "testdata/iam.zip"
+const (
+	realExport = "testdata/iam.zip"
+	source     = "http://minio:9000"
+)
 
 func (r Result) key(name string) Key {
 	if i := slices.IndexFunc(r.Keys, func(k Key) bool { return k.Name == name }); i >= 0 {
@@ -201,7 +204,7 @@ func TestDryInterruptedAndRepeatedRunsAgree(t *testing.T) {
 	l.check(err)
 	for range e.keys {
 		l.commands = 1
-		if _, err := e.Apply(t.Context(), l, false); !errors.Is(err, errInterrupted) {
+		if _, err := e.Apply(t.Context(), l, Options{Source: source}); !errors.Is(err, errInterrupted) {
 			t.Fatal(err)
 		}
 	}
@@ -283,6 +286,9 @@ func TestWhatHasNoTranslationAllowsLess(t *testing.T) {
 		{allowAll + `, {"Effect": "Deny", "Action": ["s3:*"], "NotResource": ["@photos/*"]}`, Added, "", "ListBucket photos, !ListBucket web-logs"},
 		{allowAll + `, {"Effect": "Deny", "Action": ["s3:*"], "Resource": ["@*-logs/*"]}`, Added, "", "ListBucket photos, !ListBucket web-logs"},
 		{allowAll + `, {"Effect": "Deny", "Action": ["s3:*"], "Resource": ["@photos?"]}`, Added, "", "!ListBucket photos"},
+		{denyPuts + `"Resource": ["@photos/bob", "@photos/*.key"]}`, Added, "", "!PutObject photos/bob, !PutObject photos/bob/, PutObject photos/bob/a, PutObject photos/a.key/"},
+		{allowGets + `"NotResource": ["@photos/bob"]}`, Added, "", "GetObject photos/a, !GetObject photos/bob/"},
+		{allowGets + `"Resource": ["@*"], "Condition": {"IpAddress": {"aws:SourceIp": ["127.0.0.0/8"]}}}`, Added, "access.proxies", "GetObject photos/a"},
 		{allowAll + `, {"Effect": "Deny", "Action": ["sts:AssumeRole"]}`, Disabled, "sessions", "PutObject photos/a"},
 		{denyPuts + `"Resource": ["@photos/${ldap:user}/*"]}`, Disabled, "variable", "GetObject photos/a, !PutObject web-logs/a"},
 		{denyPuts + `"Resource": ["@*a?b*"]}`, Disabled, "between two *", "!PutObject photos/a"},
@@ -376,13 +382,11 @@ func TestTheTableHasEachActionOfWeedd(t *testing.T) {
 
 func TestAUserWhomALaterExportLacksIsReported(t *testing.T) {
 	l := newLab(t)
-	const says = "not in the export, and stay as they are: "
-	if notes := strings.Join(l.apply(realExport, false).Notes, "\n"); strings.Contains(notes, says) {
-		t.Error(notes)
-	}
-	_, list, _ := strings.Cut(strings.Join(l.apply(exportWith(t, nil), false).Notes, "\n"), says)
-	if !strings.Contains(list, "writer") {
-		t.Errorf("%q", list)
+	l.apply(realExport, false)
+	l.commands = 2 // only u may be added
+	key := l.apply(exportWith(t, nil), false).key("writer")
+	if key.Outcome != Exists || !strings.Contains(fmt.Sprint(key.Notes), "weedd s3 key disable writer") {
+		t.Error(key)
 	}
 }
 

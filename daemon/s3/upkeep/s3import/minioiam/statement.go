@@ -16,6 +16,8 @@ const (
 	allow = "Allow"
 	deny  = "Deny"
 	arn   = "arn:aws:s3:::"
+
+	policyHead = `{"Version":"2012-10-17","Statement":`
 )
 
 // statement is one of MinIO, or its translation. A translation lists all its actions in Action.
@@ -75,6 +77,7 @@ func (p *policy) add(where, text string) {
 	switch err := s.check(); {
 	case err == nil:
 		p.statements = append(p.statements, s)
+		p.noteConditions(where, text)
 	case s.Effect == allow:
 		p.notes = append(p.notes, fmt.Sprintf("%s is left out, so its keys may do less: %v.", where, err))
 	default:
@@ -85,6 +88,31 @@ func (p *policy) add(where, text string) {
 		p.statements = append(p.statements, s)
 		p.doubts = append(p.doubts, fmt.Sprintf("%s is a denial that cannot be translated, so it denies more here: %v.", where, err))
 	}
+}
+
+// ProxyWarning follows the name of a statement for which DependsOnConnection holds.
+const ProxyWarning = "has a condition on the client's address or on TLS. If a proxy is in front of weedd, list it in access.proxies. " +
+	"Otherwise the condition tests the proxy, and may admit everybody."
+
+// DependsOnConnection reports whether a policy or a statement tests the client's address or TLS.
+func DependsOnConnection(text string) bool {
+	text = strings.ToLower(text)
+	return strings.Contains(text, `"aws:sourceip"`) || strings.Contains(text, `"aws:securetransport"`)
+}
+
+// noteConditions reports those that may admit more here.
+func (p *policy) noteConditions(where, text string) {
+	if DependsOnConnection(text) {
+		p.notes = append(p.notes, where+" "+ProxyWarning)
+	}
+	if strings.Contains(text, `"s3:prefix"`) {
+		p.notes = append(p.notes, `A condition that admits the prefix "" also admits a listing without a prefix here.`)
+	}
+}
+
+// AlsoMatchesFolder reports whether MinIO takes a resource such as home/bob to match the object bob/ too.
+func AlsoMatchesFolder(pattern string) bool {
+	return strings.Contains(pattern, "/") && !strings.HasSuffix(pattern, "/") && !hasWildcard(pattern)
 }
 
 func (p *policy) noteUnknownActions(where string, source statement) {
@@ -111,6 +139,9 @@ func (p *policy) resources(where string, patterns []string, grants bool) (transl
 			pattern = arn + "*"
 		}
 		translated = append(translated, pattern)
+		if AlsoMatchesFolder(pattern) && !slices.Contains(patterns, pattern+"/*") {
+			translated = append(translated, pattern+"/")
+		}
 		head := strings.TrimRight(path, "*")
 		if !strings.HasSuffix(head, "/") && !strings.HasSuffix(head, "?") {
 			continue
@@ -170,7 +201,7 @@ func textOf(statements []statement) string {
 		}
 	}
 	list, _ := json.Marshal(statements)
-	return fmt.Sprintf(`{"Version":"2012-10-17","Statement":%s}`, list)
+	return policyHead + string(list) + "}"
 }
 
 func in(list []string) func(string) bool {

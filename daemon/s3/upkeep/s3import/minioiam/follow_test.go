@@ -1,0 +1,172 @@
+package minioiam
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/targets/s3client"
+)
+
+type files = map[string]string
+
+const never = `"expiration": "1970-01-01T00:00:00Z"`
+
+// withAccount has the service account job of u, in the form of releases before 2024-09-22.
+func withAccount(fields string) files {
+	return files{"svcaccts": `{"job": {"parent": "u", "secretKey": "made-up-job", "status": "on", "claims": null, ` + fields + `}}`}
+}
+
+func (l *lab) export(changed files) *Export {
+	changed["policies"] = `{"p": {"Statement": [` + allowAll + `]}}`
+	e, err := Read(exportWith(l.T, changed))
+	l.check(err)
+	return e
+}
+
+// follow applies an export, after a dry run that must agree. want has each key and its outcome.
+func (l *lab) follow(e *Export, want string) {
+	l.Helper()
+	for _, dryRun := range []bool{true, false} {
+		result, err := e.Apply(l.Context(), l, Options{Source: source, Follow: true, DryRun: dryRun})
+		l.check(err)
+		var got []string
+		for _, k := range result.Keys {
+			got = append(got, k.Name+" "+k.Outcome)
+		}
+		if strings.Join(got, ", ") != want {
+			l.Fatalf("dry run %v: got %v, want %s", dryRun, result.Keys, want)
+		}
+	}
+}
+
+func (l *lab) workingSecrets() string {
+	var secrets []string
+	for _, key := range l.ask(metadata.Query{ListKeys: &struct{}{}}).Keys {
+		for _, a := range key.AccessKeys() {
+			if !key.Disabled && !a.Inactive {
+				secrets = append(secrets, strings.TrimPrefix(l.ask(metadata.Query{Secret: &a.ID}).Key.Secret, "made-up-"))
+			}
+		}
+	}
+	slices.Sort(secrets)
+	return strings.Join(secrets, " ")
+}
+
+func (l *lab) edit(name string, change func(*metadata.Key)) {
+	key := l.ask(metadata.Query{GetKey: &name}).Key
+	change(key)
+	l.do(metadata.Command{PutKey: &metadata.PutKey{Key: *key, Replace: true}})
+}
+
+func TestAnUneditedKeyFollowsTheSource(t *testing.T) {
+	l := newLab(t)
+	before := l.export(files{"users": "{}"})
+	for _, step := range []struct {
+		files             files
+		outcomes, secrets string
+	}{
+		{withAccount(never), "u added", "job u"},
+		{withAccount(never), "u unchanged", "job u"},
+		{files{}, "u updated", "u"},
+		{files{"user_mappings": "{}"}, "u updated", "u"},
+		{files{}, "u updated", "u"},
+		{files{"users": `{"u": {"secretKey": "made-up-new", "status": "enabled"}}`}, "u updated", "new"},
+		{files{"users": `{"u": {"secretKey": "made-up-new", "status": "disabled"}}`}, "u updated", ""},
+		{withAccount(never), "u updated", "job u"},
+		{files{"users": "{}"}, "u gone", ""},
+		{withAccount(never), "u updated", "job u"},
+		{withAccount(`"expiration": "2090-01-01T00:00:00Z"`), "job disabled, u updated", "u"},
+		{withAccount(never), "job gone, u updated", "job u"},
+	} {
+		e := l.export(step.files)
+		l.follow(e, step.outcomes)
+		if got := l.workingSecrets(); got != step.secrets {
+			t.Fatalf("%v: these secrets work: %s", step, got)
+		}
+		if d := before.Differences(e); (len(d) == 0) != (step.outcomes == "u unchanged") {
+			t.Errorf("%v: the differences are %q", step, d)
+		}
+		before = e
+	}
+}
+
+func TestAReviewLastsUntilItsReasonsChange(t *testing.T) {
+	l := newLab(t)
+	e := l.export(withAccount(`"expiration": "2090-01-01T00:00:00Z"`))
+	l.follow(e, "job disabled, u added")
+	l.enable("job")
+	l.follow(e, "job unchanged, u unchanged")
+	l.follow(l.export(withAccount(`"expiration": "2020-01-01T00:00:00Z"`)), "job disabled, u unchanged")
+	l.enable("job")
+	l.follow(l.export(files{}), "job gone, u unchanged")
+	l.expect("job", "!GetObject photos/a")
+}
+
+func TestAnEditedKeyIsNotChanged(t *testing.T) {
+	for name, edit := range map[string]func(*lab){
+		"disabled":       func(l *lab) { l.edit("u", func(k *metadata.Key) { k.Disabled = true }) },
+		"limited":        func(l *lab) { l.edit("u", func(k *metadata.Key) { k.RequestLimit = 5 }) },
+		"another source": func(l *lab) { l.edit("u", func(k *metadata.Key) { k.Tags[1].Value = "http://other" }) },
+		"deactivated": func(l *lab) {
+			l.do(metadata.Command{SetAccessKey: &metadata.SetAccessKey{Key: "u", ID: "job", Inactive: true}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t)
+			l.follow(l.export(withAccount(never)), "u added")
+			edit(l)
+			l.commands = 0
+			l.follow(l.export(files{}), "u exists")
+			_, err := l.export(files{"users": "{}"}).Apply(t.Context(), l, Options{Source: source, Follow: true})
+			l.check(err)
+		})
+	}
+}
+
+func TestAKeyOfRelease5FollowsOnceItWasFoundEqual(t *testing.T) {
+	l := newLab(t)
+	l.do(metadata.Command{Bucket: metadata.BucketRef{Name: "moved"}, CreateBucket: &metadata.CreateBucket{Import: metadata.ImportMark{Source: source}}})
+	e, empty := l.export(withAccount(never)), l.export(files{"users": "{}"})
+	l.do(metadata.Command{PutKey: &e.Keys()[0]})
+	l.follow(l.export(files{}), "u exists")
+	l.follow(empty, "u exists")
+	l.follow(e, "u unchanged")
+	l.follow(empty, "u gone")
+}
+
+// The files are answers of MinIO 2023-08-23 to info-service-account. The policy in the lasting one fills two pieces.
+func TestTheSourceIsAskedForAnExpiryThatTheExportLacks(t *testing.T) {
+	for file, c := range map[string]struct{ outcomes, says string }{
+		"lasting":  {"u added", ""},
+		"expiring": {"job disabled, u added", "valid until 2027-06-01"},
+		"none":     {"job disabled, u added", "does not say whether it expires"},
+	} {
+		l := newLab(t)
+		answer, missing := os.ReadFile("testdata/account-" + file + ".bin")
+		server := Server{Secret: "made-up-root", Ask: func(context.Context, string, url.Values) ([]byte, error) {
+			if missing != nil {
+				return nil, &s3client.Refusal{Status: 403}
+			}
+			return answer, nil
+		}}
+		e, err := server.Complete(t.Context(), l.export(withAccount(`"sessionPolicy": null`)))
+		l.check(err)
+		l.follow(e, c.outcomes)
+		if notes := fmt.Sprint(e.keys[0].notes); !strings.Contains(notes, c.says) {
+			t.Errorf("%s: %s", file, notes)
+		}
+		holder := l.ask(metadata.Query{Secret: new("job")}).Key.Name
+		l.enable(holder)
+		l.expect(holder, "GetObject photos/a")
+		if _, err := decrypt(server.Secret, answer[:len(answer)/2]); !errors.Is(err, errUndecryptable) {
+			t.Errorf("half of %s: %v", file, err)
+		}
+	}
+}

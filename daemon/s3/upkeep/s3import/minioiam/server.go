@@ -1,0 +1,67 @@
+package minioiam
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"time"
+
+	"weedd/daemon/s3/targets/s3client"
+)
+
+// Server is MinIO's API for admins.
+type Server struct {
+	Ask    func(ctx context.Context, call string, query url.Values) ([]byte, error) // sends a GET
+	Secret string                                                                   // with which Ask signs; MinIO encrypts some answers with it
+}
+
+// Fetch returns the users as they are now.
+func (s Server) Fetch(ctx context.Context) (*Export, error) {
+	answer, err := s.Ask(ctx, "export-iam", nil)
+	if s3client.HasCode(err, "InternalError") {
+		return nil, fmt.Errorf("%w; MinIO fails like this while a policy has NotAction", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	archive, err := zip.NewReader(bytes.NewReader(answer), int64(len(answer)))
+	if err != nil {
+		return nil, fmt.Errorf("the answer is no export: %w", err)
+	}
+	a, err := readAssets(archive)
+	if err != nil {
+		return nil, fmt.Errorf("the export is not usable: %w", err)
+	}
+	return s.Complete(ctx, &Export{assets: a})
+}
+
+// Complete returns e with the expiries of its service accounts, which releases before 2024-04-18 do not export.
+// An expiry stays unknown if the server refuses to tell it.
+func (s Server) Complete(ctx context.Context, e *Export) (*Export, error) {
+	for name, account := range e.assets.accounts {
+		if account.Expiration != nil {
+			continue
+		}
+		answer, err := s.Ask(ctx, "info-service-account", url.Values{"accessKey": {name}})
+		if refusal, ok := errors.AsType[*s3client.Refusal](err); ok && !refusal.MayPass() {
+			continue
+		}
+		if err == nil {
+			answer, err = decrypt(s.Secret, answer)
+		}
+		var info struct{ Expiration time.Time }
+		if err == nil {
+			err = json.Unmarshal(answer, &info)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("ask when service account %q expires: %w", name, err)
+		}
+		account.Expiration = &info.Expiration
+		e.assets.accounts[name] = account
+	}
+	return translate(e.assets), nil
+}

@@ -1,0 +1,127 @@
+package daemontest_test
+
+import (
+	"archive/zip"
+	"bytes"
+	"fmt"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"weedd/daemon/s3/access/signature"
+)
+
+// userMove is a move from a weedd behind a proxy, which adds MinIO's export of users.
+type userMove struct {
+	*move
+	export atomic.Value // a string; "" is refused
+}
+
+func newUserMove(t *testing.T, into *s3BackupHost) *userMove {
+	m := &userMove{move: newMove(t, into)}
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: m.old.c.Nodes[0].Self.S3HTTP})
+	forward.Transport = &http.Transport{DialContext: m.c.Dial, DisableKeepAlives: true}
+	startReceiver(m.c, func(w http.ResponseWriter, r *http.Request) {
+		switch export := m.export.Load(); {
+		case r.URL.Path != "/minio/admin/v3/export-iam":
+			forward.ServeHTTP(w, r)
+		case export == "":
+			w.WriteHeader(http.StatusForbidden)
+		default:
+			fmt.Fprint(w, export)
+		}
+	})
+	for _, name := range []string{"app1", "leaver", "newcomer"} {
+		m.old.admin(0, fmt.Sprintf("key add %s --access-key %[1]s --secret-file %s --all-buckets read", name, m.operatorsFile("made-up-"+name)))
+	}
+	return m
+}
+
+// setUsers lets the source export users who may read objects, but not list them.
+func (m *userMove) setUsers(names ...string) string {
+	var users []string
+	for _, name := range names {
+		users = append(users, fmt.Sprintf(`%q: {"secretKey": "made-up-%[1]s", "status": "enabled", "policy": "read"}`, name))
+	}
+	var export bytes.Buffer
+	archive := zip.NewWriter(&export)
+	for name, members := range map[string]string{
+		"users": strings.Join(users, ","), "user_mappings": strings.Join(users, ","), "groups": "", "group_mappings": "", "svcaccts": "",
+		"policies": `"read": {"Statement": [{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::*"]}]}`,
+	} {
+		file, _ := archive.Create("iam-assets/" + name + ".json")
+		fmt.Fprintf(file, "{%s}", members)
+	}
+	archive.Close()
+	m.export.Store(export.String())
+	return export.String()
+}
+
+func (m *userMove) imports(wantExit int, args string, says ...string) {
+	m.t.Helper()
+	line := strings.Replace(m.line(args), m.old.c.Nodes[0].Self.S3HTTP, "10.9.9.9", 1)
+	if out := m.run(wantExit, line, says...); strings.Contains(out, "made-up") {
+		m.t.Errorf("the output has a secret:\n%s", out)
+	}
+}
+
+func (m *userMove) wantReaders(want string) {
+	m.t.Helper()
+	var got []string
+	for _, name := range []string{"app1", "leaver", "newcomer"} {
+		if status, _, _ := m.node().S3(signature.Signer{AccessKey: name, Secret: "made-up-" + name}, "GET", "/logs/today", nil); status == http.StatusOK {
+			got = append(got, name)
+		}
+	}
+	if strings.Join(got, " ") != want {
+		m.t.Fatalf("%v can read, want %q", got, want)
+	}
+}
+
+func TestRevokedSecretsDoNotWorkAgainAfterAnImport(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		m := newUserMove(t, newS3BackupHost(t, 1))
+		file := m.operatorsFile(m.setUsers("app1", "leaver"))
+		m.imports(0, "")
+		m.wantReaders("")
+		m.imports(0, "--iam "+file)
+		m.export.Store("")
+		m.imports(1, "--users", "no key was changed")
+		m.setUsers("app1", "newcomer")
+		m.imports(1, "--finish --yes --iam "+file, "no bucket was finished", "key leaver is gone", "key newcomer is new")
+		m.wantReaders("app1 leaver")
+
+		m.imports(0, "--finish --yes --users", "gone: leaver", "access key app1 may do less here", "the listing of logs/ (200 at the source, 403 here)")
+		m.wantReaders("app1 newcomer")
+
+		m.setUsers("newcomer")
+		m.imports(1, "--users", "weedd s3 key disable app1")
+		m.wantReaders("app1 newcomer")
+	})
+}
+
+func TestAnImportKeepsASecretThatWasReplacedHere(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		m := newUserMove(t, newS3BackupHost(t, 1))
+		m.setUsers("app1")
+		m.imports(0, "--users")
+		m.admin(0, "key set app1 --access-key app1 --secret-file "+m.operatorsFile("a-better-secret"))
+		m.imports(1, "--users", "other access keys or secrets")
+		m.wantReaders("")
+	})
+}
+
+func TestNewAccessRefusesTheFinishOfAnImport(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		m := newUserMove(t, newS3BackupHost(t, 1))
+		file := m.operatorsFile(m.setUsers("app1"))
+		m.export.Store("")
+		m.old.admin(0, "key disable app1")
+		m.imports(1, "--finish --yes --iam "+file, "no bucket was finished", "access key app1 may do more here", "HEAD of logs/today (403 at the source, 200 here)")
+		m.old.admin(0, "key enable app1")
+		m.imports(0, "--finish --yes --iam "+file, "not run", "may be out of date")
+	})
+}
