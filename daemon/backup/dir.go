@@ -36,6 +36,8 @@ const (
 	sealedFormat = 4
 	// newerKeysFormat is that of a run with keys that an older build would leave out, such as those with policies.
 	newerKeysFormat = 5
+	// markedFormat is that of a run with a bucket like MinIO. An older build would drop the mark, and so let ACLs publish objects.
+	markedFormat = 6
 )
 
 // The names in a backup directory.

@@ -38,11 +38,15 @@ type Metadata struct {
 	EncryptionKeys []seal.KeyID `json:"encryption_keys,omitempty"`
 	// NewerKeys are those of Keys that releases before 0.5.0 cannot restore.
 	NewerKeys int `json:"newer_keys,omitempty"`
+	// MarkedBuckets are those of Buckets that are like MinIO, which releases before 0.6.0 cannot restore.
+	MarkedBuckets int `json:"marked_buckets,omitempty"`
 }
 
 // format returns the lowest format of a run that can have this metadata.
 func (n *Metadata) format() int {
 	switch {
+	case n.MarkedBuckets > 0:
+		return markedFormat
 	case n.NewerKeys > 0:
 		return newerKeysFormat
 	case len(n.EncryptionKeys) > 0:

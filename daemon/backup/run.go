@@ -204,7 +204,7 @@ func (d *Dir) openRun(file string) (f vfs.File, size int64, err error) {
 	}
 	size, err = f.Size()
 	if err == nil {
-		err = checkFirstLine(f, file, runFileKind, newerKeysFormat)
+		err = checkFirstLine(f, file, runFileKind, markedFormat)
 	}
 	if err != nil {
 		_ = f.Close()

@@ -106,7 +106,9 @@ func (r *settingsRestore) ensureBucket(ctx context.Context, saved *metadata.Buck
 	if r.opt.DryRun {
 		return &metadata.Bucket{Name: saved.Name, Created: saved.Created, ACL: saved.ACL, Import: saved.Import}, nil
 	}
-	err = r.do(ctx, metadata.Command{Bucket: get.Bucket, CreateBucket: &metadata.CreateBucket{Region: saved.Region, ACL: saved.ACL, Created: saved.Created, Import: saved.Import}})
+	create := metadata.CreateBucket{Region: saved.Region, ACL: saved.ACL, Created: saved.Created, Import: saved.Import,
+		LikeMinIO: saved.LikeMinIO, NamedOriginsOnly: saved.NamedOriginsOnly}
+	err = r.do(ctx, metadata.Command{Bucket: get.Bucket, CreateBucket: &create})
 	if err != nil && s3error.CodeOf(err) != s3error.BucketAlreadyExists {
 		return nil, err
 	}

@@ -37,6 +37,8 @@ func everySetting() *metadata.UpdateBucket {
 		Encryption:    &metadata.BucketEncryption{Algorithm: metadata.AES256},
 		Notifications: &[]metadata.NotificationRule{{ID: "new", Target: "hook", Events: []string{"s3:ObjectCreated:*"}}},
 		Replica:       &metadata.ReplicaRole{Key: "bob"},
+
+		LikeMinIO: new(true), NamedOriginsOnly: new(true),
 	}
 }
 

@@ -22,11 +22,7 @@ func anonymousCaller(r *http.Request) metadata.Caller {
 	c := metadata.Caller{Address: address, TLS: access.OverTLS(r)}
 	referer := r.Referer()
 	c.Referer = referer[:min(len(referer), maxReferer)]
-	if canned := r.Header.Get("X-Amz-Acl"); canned != "" {
-		if _, err := s3request.ParseCannedACL(canned); err == nil { // else the handler refuses it
-			c.CannedACL = canned
-		}
-	}
+	c.CannedACL = s3request.KnownACL(r.Header.Get("X-Amz-Acl"))
 	return c
 }
 

@@ -55,6 +55,7 @@ type Options struct {
 	Audit        *audit.Log // may be nil
 	Log          *slog.Logger
 	OnlyVersion4 bool // refuse signatures of version 2
+	LikeMinIO    bool // the buckets that clients create get that mark
 	// CheckKeys returns an error if this master lacks a key of encryption for the store. May be nil.
 	CheckKeys func(*metadata.Summary) error
 	Site      secondsite.Site // for the buckets that are replicas; may be nil
@@ -245,6 +246,9 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	if err := allowOrigin(w, r, g.metadata); err != nil {
 		return err
 	}
+	if err := g.ignoreACL(r, op); err != nil {
+		return err
+	}
 	if err := op.check(r); err != nil {
 		return err
 	}
@@ -255,6 +259,22 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 		return err
 	}
 	g.warnOfOrigins(r, w.calls.corsRules)
+	return nil
+}
+
+// ignoreACL removes the ACL from the headers of a write to a bucket like MinIO, unless the operation has no other purpose.
+func (g *Gateway) ignoreACL(r *s3request.Request, op *route) error {
+	if isRead(r.HTTP) || r.Query.Has("acl") || !s3request.HasSharingACL(r.HTTP.Header) {
+		return nil
+	}
+	b, err := r.PeekAt(g.metadata, r.Bucket)
+	if err != nil {
+		return err
+	}
+	createsIt := b.ID == 0 && op.name == "CreateBucket"
+	if b.LikeMinIO || createsIt && r.CreatesLikeMinIO {
+		r.HTTP.Header = s3request.WithoutACL(r.HTTP.Header)
+	}
 	return nil
 }
 
@@ -299,6 +319,7 @@ func (g *Gateway) resolve(ctx context.Context, r *s3request.Request, at address)
 	r.HTTP = r.HTTP.WithContext(ctx) // a copy: the server's request must not change
 	r.HTTP.Header, r.Query = r.Claim.Header, r.Claim.Query
 	r.Caller = anonymousCaller(r.HTTP)
+	r.CreatesLikeMinIO = g.opts.LikeMinIO
 	r.HTTPS = usesHTTPS(r.HTTP, at, g.opts.PublicURL)
 	if at.minioCall == minioadmin.DataUsage {
 		return &g.dataUsage, nil
@@ -310,11 +331,14 @@ func (g *Gateway) resolve(ctx context.Context, r *s3request.Request, at address)
 // cache. If the leader then says that the key has changed, the cached key is dropped. A request that can still be
 // repeated then runs once more, with the leader's secret.
 func (g *Gateway) runAsCaller(w *response, r *s3request.Request, op *route, who claimant) error {
-	run := func(authenticate func(*s3request.Request, claimant) error) error {
+	run := func(authenticate func(*s3request.Request, claimant) error) (err error) {
 		if err := authenticate(r, who); err != nil {
 			return err
 		}
 		r.ChargeCaller()
+		if r.Key, err = r.KeyIn(g.metadata, r.Bucket, r.Key); err != nil { // before any right is decided
+			return err
+		}
 		if err := checkExpectedOwner(r, g.metadata); err != nil {
 			return err
 		}

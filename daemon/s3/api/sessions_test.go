@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"mime/multipart"
 	"net"
 	"net/http"
@@ -111,12 +112,16 @@ func (l *lab) exchange(token string, parameters ...string) reply {
 const annsRole = "RoleArn=arn:aws:iam::123456789012:role/ann"
 
 // postForm uploads the object "key" as a browser does. signedToken is what the form's policy wants as the token.
-func (c client) postForm(signedToken string) reply {
+func (c client) postForm(signedToken string) reply { return c.postFields(signedToken, nil) }
+
+// postFields is postForm with further fields and headers. The form of an anonymous client has only those fields.
+func (c client) postFields(signedToken string, more map[string]string, headers ...string) reply {
 	now := time.Now().UTC()
 	fields := map[string]string{
 		"key": "key", "x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-date": now.Format("20060102T150405Z"),
 		"x-amz-credential": signer.GetCredential(c.signer.AccessKey, "us-east-1", now, "s3"),
 	}
+	maps.Copy(fields, more)
 	conditions := []map[string]string{{"bucket": "bucket"}}
 	for name, value := range fields {
 		conditions = append(conditions, map[string]string{name: value})
@@ -128,6 +133,9 @@ func (c client) postForm(signedToken string) reply {
 	policy, _ := json.Marshal(map[string]any{"expiration": now.Add(time.Hour).Format(time.RFC3339), "conditions": conditions})
 	fields["policy"] = base64.StdEncoding.EncodeToString(policy)
 	fields["x-amz-signature"] = signer.PostPresignSignatureV4(fields["policy"], now, c.signer.Secret, "us-east-1")
+	if c.signer.AccessKey == "" {
+		fields = more
+	}
 	var body strings.Builder
 	form := multipart.NewWriter(&body)
 	for name, value := range fields {
@@ -135,7 +143,7 @@ func (c client) postForm(signedToken string) reply {
 	}
 	form.WriteField("file", "bytes")
 	form.Close()
-	return c.lab.anonymous.send("POST /bucket", body.String(), "Content-Type: "+form.FormDataContentType())
+	return c.lab.anonymous.send("POST /bucket", body.String(), append(headers, "Content-Type: "+form.FormDataContentType())...)
 }
 
 // waysToSign write the object "key" in each way that a token can travel.

@@ -126,6 +126,9 @@ func executeInBucket(w *writer, c *Command, kind commandKind) (Result, error) {
 	if err := cmp.Or(a.authorizeCommand(c), a.checkAdminInReplica(c), checkImporting(a.bucket, c)); err != nil {
 		return Result{}, err
 	}
+	if err := checkReachable(a.bucket, c.newKey()); err != nil {
+		return Result{}, err
+	}
 	if err := checkTime(a.bucket, c); err != nil { // no retention or lifecycle period begins while clocks disagree
 		return Result{}, err
 	}

@@ -112,7 +112,7 @@ func answerInStore(r *reader, who rights.Principal, q *Query) (Answer, error) {
 // inBucket reports whether q is about a bucket.
 func (q *Query) inBucket() bool {
 	return q.GetBucket != nil || q.Precheck != nil || q.Explain != nil && !q.Explain.Action.NeedsNoBucket() || q.Scan != nil || q.CORS != nil || q.GetObject != nil || q.FindVersions != nil ||
-		q.ListObjects != nil || q.ListVersions != nil || q.ListUploads != nil || q.GetUpload != nil || q.ListParts != nil
+		q.ListObjects != nil || q.ListVersions != nil || q.ListUploads != nil || q.GetUpload != nil || q.ListParts != nil || q.CheckMarking != nil
 }
 
 // answerInBucket answers an authorized query about a bucket. GetBucket, CORS and Precheck get an empty
@@ -137,6 +137,8 @@ func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
 		return listParts(r, a.bucket, &ListParts{Upload: *q.GetUpload})
 	case q.ListParts != nil:
 		return listParts(r, a.bucket, q.ListParts)
+	case q.CheckMarking != nil:
+		return Answer{}, cmp.Or(checkNoSlashedKey(r, a.bucket), checkNoSlashedDenial(r, a.bucket))
 	}
 	return Answer{}, nil
 }

@@ -44,6 +44,7 @@ func createBucket(w *writer, who rights.Principal, name string, c *CreateBucket)
 	}
 	b := &bucket{name, bucketRow{ID: BucketID(w.newID()), Created: w.state.timeOr(c.Created), Region: c.Region, ACL: c.ACL, Import: c.Import}}
 	b.Access.Ownership = c.Ownership
+	b.LikeMinIO, b.NamedOriginsOnly = c.LikeMinIO, c.NamedOriginsOnly
 	if c.Lock {
 		b.Versioning, b.Lock = VersioningEnabled, &BucketLock{}
 	}

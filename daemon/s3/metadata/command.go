@@ -323,6 +323,8 @@ type CreateBucket struct {
 	Ownership rights.Ownership
 	Tags      []Pair
 	Import    ImportMark // for admins
+
+	LikeMinIO, NamedOriginsOnly bool // see Bucket
 }
 
 // Condition is what must hold for the present object. Apply decides it (rule N2).

@@ -45,6 +45,7 @@ type DeclareBucket struct {
 
 	Versioning bool
 	CORS       []s3rules.CORSRule
+	LikeMinIO  bool
 }
 
 // DeclaredAccess is what a declared key gets if it is new. It comes in the key's own command, so that the key
@@ -145,7 +146,7 @@ func declareBucket(w *writer, who rights.Principal, c *DeclareBucket) (Result, e
 	if err := cmp.Or(err, s3rules.CheckCORS(c.CORS)); err != nil {
 		return Result{}, err
 	}
-	var create CreateBucket
+	create := CreateBucket{LikeMinIO: c.LikeMinIO}
 	// The key from the configuration becomes the owner, unless it has an owner's rights on all buckets anyway. The
 	// bucket then stays without an owner, so that a restore can give it the one from the backup.
 	if key, found := get[Key](w.reader, textKey(accessKeyTable, c.AccessKey)); found && key.AllBuckets != rights.Own {

@@ -70,6 +70,9 @@ var laterFeatures = append(laterSettings(), []feature{
 	{"Object.SourceID", 5, func(c *Command) bool {
 		return c.RestoreObject != nil && c.RestoreObject.Object.SourceID != "" || c.Replicate != nil && c.Replicate.Object.SourceID != ""
 	}},
+	{"CreateBucket.LikeMinIO", 6, func(c *Command) bool { return orZero(c.CreateBucket).LikeMinIO }},
+	{"CreateBucket.NamedOriginsOnly", 6, func(c *Command) bool { return orZero(c.CreateBucket).NamedOriginsOnly }},
+	{"DeclareBucket.LikeMinIO", 6, func(c *Command) bool { return orZero(c.DeclareBucket).LikeMinIO }},
 }...)
 
 // Version returns the lowest protocol version that knows all of c.

@@ -151,7 +151,7 @@ func deleteObjects(w *writer, a *access, c *DeleteObjects) (Result, error) {
 // With a version id it removes that version for good. Without one it deletes the current object, which in a bucket with
 // versioning adds a delete marker. The result is valid only if the error is nil.
 func deleteObject(s *stack, a *access, d Deletion, bypassGovernance bool) (Deleted, error) {
-	if err := cmp.Or(CheckKey(d.Key), a.requireDeletion(d)); err != nil {
+	if err := cmp.Or(CheckKey(d.Key), a.requireDeletion(d), checkReachable(a.bucket, d.Key)); err != nil {
 		return Deleted{}, err
 	}
 	o, err := s.version(d.Version) // nil if there is no such version

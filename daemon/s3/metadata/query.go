@@ -76,6 +76,9 @@ type Query struct {
 
 	// NothingHidden refuses a GetBucket if a policy denies the caller any listing, whatever its parameters.
 	NothingHidden bool
+
+	// CheckMarking is for admins. It is refused if the bucket should not be marked as like MinIO.
+	CheckMarking *struct{}
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds

@@ -205,6 +205,11 @@ func describeSettings(c *UpdateBucket) string {
 	if c.CORS != nil {
 		parts = append(parts, "other CORS rules")
 	}
+	if orZero(c.LikeMinIO) {
+		parts = append(parts, `the mark "like MinIO"`)
+	} else if c.LikeMinIO != nil {
+		parts = append(parts, `no mark "like MinIO"`)
+	}
 	if c.Replica != nil && c.Replica.IsReadOnly() {
 		parts = append(parts, fmt.Sprintf("the role of a replica for key %q", c.Replica.Key))
 	} else if c.Replica != nil {

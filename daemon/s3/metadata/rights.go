@@ -64,7 +64,8 @@ func openBucket(r *reader, who rights.Principal, ref BucketRef) (access, error) 
 func accessTo(r *reader, who rights.Principal, b *bucket) access {
 	settings := rights.Bucket{Name: b.name, Owner: b.Owner, ACL: b.ACL, Ownership: b.Access.Ownership,
 		PublicPolicy: b.Access.PublicPolicy, Block: orZero(b.Access.Block), Versioned: b.Versioning != Unversioned,
-		SourceKey: b.Replica.Key, ReadOnly: b.Replica.IsReadOnly(), Promoted: !b.Replica.Promoted.IsZero(), Importing: b.Import.IsOpen()}
+		SourceKey: b.Replica.Key, ReadOnly: b.Replica.IsReadOnly(), Promoted: !b.Replica.Promoted.IsZero(), Importing: b.Import.IsOpen(),
+		LikeMinIO: b.LikeMinIO}
 	granted := rights.None
 	if who.HasKey() && who.Name != b.Owner && !who.Admin {
 		granted, _ = get[rights.Right](r, rightKey(who.Name, b.name))

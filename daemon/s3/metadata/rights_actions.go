@@ -64,7 +64,7 @@ func (a *access) requireWrite(key string, meta *Meta) error {
 	return cmp.Or(
 		a.requireIf(true, policy.PutObject, try),
 		a.requireIf(meta.ACL != rights.Private, policy.PutObjectACL, try),
-		a.requireIf(len(meta.Tags) > 0, policy.PutObjectTagging, try),
+		a.requireFurtherIf(len(meta.Tags) > 0, policy.PutObjectTagging, try),
 		a.requireIf(meta.Lock.Retention.Mode != "", policy.PutObjectRetention, rights.Attempt{Key: key}),
 		a.requireIf(orZero(meta.Lock.LegalHold), policy.PutObjectLegalHold, rights.Attempt{Key: key}),
 		a.checkACLsOn(meta.ACL != rights.Private),
@@ -82,7 +82,7 @@ func (a *access) requireCompletion(key string, meta *Meta) error {
 // guess at the content, so as at Amazon it needs GetObject. Without a policy it needs nothing, since
 // whoever may write may also list the ETags.
 func (a *access) requireCondition(key string, c Condition) error {
-	return a.requireIf(a.HasPolicy() && c.namesETag(), policy.GetObject, rights.Attempt{Key: key, Incomplete: true})
+	return a.requireFurtherIf(a.HasPolicy() && c.namesETag(), policy.GetObject, rights.Attempt{Key: key, Incomplete: true})
 }
 
 // requireConditionOn repeats the check of requireCondition once the compared version o is known,
@@ -91,7 +91,7 @@ func (a *access) requireConditionOn(key string, c Condition, o *object) error {
 	if a.Who.Unrevised || !a.HasPolicy() || !c.namesETag() || o.present() == nil {
 		return nil
 	}
-	return a.Require(rights.Attempt{Action: policy.GetObject, Key: key, Stored: rights.Object{Exists: true, Tags: o.Meta.Tags}})
+	return a.requireFurtherIf(true, policy.GetObject, rights.Attempt{Key: key, Stored: rights.Object{Exists: true, Tags: o.Meta.Tags}})
 }
 
 func (c Condition) namesETag() bool {
@@ -112,6 +112,23 @@ func (a *access) requireUndeniedIf(needed bool, act policy.Action, try rights.At
 	return a.requireIf(needed && a.IsDenied(try), act, try)
 }
 
+// requireFurtherIf checks an action that Amazon demands beside a request's own, and MinIO does not. In a bucket like
+// MinIO, only a denial of it counts.
+func (a *access) requireFurtherIf(needed bool, act policy.Action, try rights.Attempt) error {
+	if a.bucket.LikeMinIO {
+		return a.requireUndeniedIf(needed, act, try)
+	}
+	return a.requireIf(needed, act, try)
+}
+
+// requireACLChangeIf checks that the caller may put an object's ACL. In a bucket like MinIO, whoever may write the object may.
+func (a *access) requireACLChangeIf(needed bool, try rights.Attempt) error {
+	if a.bucket.LikeMinIO && a.Allows(policy.PutObject, rights.Attempt{Key: try.Key}) {
+		return a.requireUndeniedIf(needed, policy.PutObjectACL, try)
+	}
+	return a.requireIf(needed, policy.PutObjectACL, try)
+}
+
 // requireUpdate checks that the caller may make each change that c asks of an object that has this metadata.
 // conceal keeps a refusal from revealing that the object exists. Setting an ACL also needs a bucket with ACLs enabled.
 func (a *access) requireUpdate(c *UpdateObject, meta *Meta) error {
@@ -129,11 +146,11 @@ func (a *access) requireUpdate(c *UpdateObject, meta *Meta) error {
 		a.requireIf(len(try.Tags) > 0 || c.PutsNoTags, policy.PutObjectTagging, try),
 		a.requireIf(deletesTags, policy.DeleteObjectTagging, try),
 		a.requireUndeniedIf(c.PutsNoTags, policy.DeleteObjectTagging, try), // putting no tags deletes them, so a Deny of that counts
-		a.requireIf(c.ACL != nil, policy.PutObjectACL, try),
+		a.requireACLChangeIf(c.ACL != nil, try),
 		a.requireIf(c.Retention != nil, policy.PutObjectRetention, try),
 		a.requireIf(c.LegalHold != nil, policy.PutObjectLegalHold, try),
 	)
-	return cmp.Or(a.conceal(c.Key, refusal), a.checkACLsOn(c.ACL != nil))
+	return cmp.Or(a.conceal(c.Key, refusal), a.checkACLsOn(c.ACL != nil), a.checkACLCounts(c.ACL))
 }
 
 // requireDeletion checks one key of a DeleteObjects.
@@ -182,12 +199,18 @@ func (a *access) authorizeQuery(q *Query) error {
 // names, reading the object's blobs or attributes needs GetObject too.
 func (a *access) requireRead(q *GetObject, meta *Meta) error {
 	try := rights.Attempt{Action: cmp.Or(q.Action, policy.GetObject), Key: q.Key, OnVersion: q.Version != "", Stored: meta.stored()}
-	if q.Action == policy.GetObjectTagging && q.Blobs && len(meta.Tags) == 0 { // a copy that finds no tags
-		try.Action = policy.GetObject
+	switch {
+	case q.copiesTags():
+		return a.conceal(q.Key, cmp.Or(a.requireFurtherIf(len(meta.Tags) > 0, q.Action, try), a.requireIf(true, policy.GetObject, try)))
+	case q.Action == policy.PutObjectACL && !q.Blobs:
+		return a.conceal(q.Key, a.requireACLChangeIf(true, try))
 	}
 	alsoReads := q.Action == policy.GetObjectAttributes || q.Blobs && try.Action != policy.GetObject
 	return a.conceal(q.Key, cmp.Or(a.Require(try), a.requireIf(alsoReads, policy.GetObject, try)))
 }
+
+// copiesTags reports whether q asks for the source of a copy that keeps the tags.
+func (q *GetObject) copiesTags() bool { return q.Action == policy.GetObjectTagging && q.Blobs }
 
 // requireListed checks that the caller may learn whether a key exists, which is so if it may list that
 // key. The refusal has the same words for a missing object as for a forbidden one.

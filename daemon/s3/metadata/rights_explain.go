@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
@@ -29,6 +30,10 @@ type Explain struct {
 
 // explain decides the request that q describes as a real one would be decided, and gives the reason in words.
 func explain(r *reader, b *bucket, q *Explain) (Answer, error) {
+	if b.LikeMinIO {
+		q = new(*q)
+		q.Key = strings.TrimLeft(q.Key, "/")
+	}
 	switch {
 	case q.Action.Class() == policy.Unknown && !q.Action.NeedsNoBucket():
 		return Answer{}, s3error.New(s3error.InvalidArgument, "The action %.64q is unknown.", q.Action)

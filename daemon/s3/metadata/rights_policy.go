@@ -16,7 +16,7 @@ func (b *Bucket) PublicBy() string {
 	switch block := orZero(b.PublicAccess); {
 	case b.PublicPolicy && !block.RestrictPublicBuckets:
 		return "policy"
-	case b.ACL.IsPublic() && !block.IgnorePublicACLs:
+	case b.ACL.IsPublic() && !block.IgnorePublicACLs && !b.LikeMinIO:
 		return "acl"
 	}
 	return ""
@@ -207,6 +207,7 @@ func (a *access) checkACLsOn(setsACL bool) error {
 
 // redact removes an object's retention, legal hold and tags from an answer, unless the caller may read them. In a
 // bucket with BucketOwnerEnforced it also shows each object as private and as the bucket owner's, except to an admin.
+// A bucket like MinIO shows its objects as private too.
 func (a *access) redact(q *Query, answer *Answer) {
 	if o := answer.Object; o != nil && q.GetObject != nil {
 		try := rights.Attempt{Key: o.Key, OnVersion: q.GetObject.Version != "", Stored: o.Meta.stored()}
@@ -216,7 +217,11 @@ func (a *access) redact(q *Query, answer *Answer) {
 		if o.Meta.Lock.LegalHold != nil && !a.Allows(policy.GetObjectLegalHold, try) {
 			o.Meta.Lock.LegalHold = nil
 		}
-		if len(o.Meta.Tags) > 0 && !a.Allows(policy.GetObjectTagging, try) { // last, since conditions read them
+		if a.bucket.LikeMinIO && !a.Who.Admin {
+			o.Meta.ACL = rights.Private
+		}
+		showsTags := len(o.Meta.Tags) == 0 || q.GetObject.copiesTags() // requireRead has decided a copy
+		if !showsTags && !a.Allows(policy.GetObjectTagging, try) {     // last, since conditions read them
 			o.Meta.Tags = nil
 		}
 	}

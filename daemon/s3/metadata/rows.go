@@ -130,6 +130,8 @@ type bucketRow struct {
 
 	Replica ReplicaRole
 	Import  ImportMark
+
+	LikeMinIO, NamedOriginsOnly bool
 }
 
 // objectHead is what a listing decodes of an object.

@@ -47,6 +47,9 @@ type Bucket struct {
 	Folders []string // only for Query.WithFolders
 
 	Import ImportMark
+
+	LikeMinIO        bool // see likeminio.go
+	NamedOriginsOnly bool // no default opens it to the pages of all origins, because the source of its import did not
 }
 
 // UpdateBucket replaces the settings that are not nil.
@@ -69,6 +72,8 @@ type UpdateBucket struct {
 	Notifications *[]NotificationRule
 
 	Replica *ReplicaRole // for admins; the zero value ends the role
+
+	LikeMinIO, NamedOriginsOnly *bool // for admins
 }
 
 // PublicAccessChange sets a bucket's public access block, or with nil deletes it.
@@ -174,6 +179,11 @@ var bucketSettings = []setting{
 		check: func(u *update) error { return checkNotifications(u.w, u.b, *u.Notifications) },
 		store: func(u *update) { setNotifications(u.w, u.b, *u.Notifications) },
 		load:  func(r *reader, b *bucket, to *Bucket) { to.Notifications = r.notificationsOf(b) }},
+	{name: "LikeMinIO", since: 6,
+		check: (*update).checkLikeMinIO,
+		store: func(u *update) { u.b.LikeMinIO = *u.LikeMinIO }},
+	{name: "NamedOriginsOnly", since: 6,
+		store: func(u *update) { u.b.NamedOriginsOnly = *u.NamedOriginsOnly }},
 
 	// These three depend on each other, so an accessChange checks and stores them together.
 	{name: "Ownership", put: policy.PutBucketOwnershipControls},
@@ -187,5 +197,6 @@ var bucketSettings = []setting{
 func (b *bucket) brief() *Bucket {
 	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage,
 		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota, Encryption: b.Encryption, Replica: b.Replica, Import: b.Import,
-		PublicAccess: b.Access.Block, PublicPolicy: b.Access.PublicPolicy, Ownership: b.Access.Ownership}
+		PublicAccess: b.Access.Block, PublicPolicy: b.Access.PublicPolicy, Ownership: b.Access.Ownership,
+		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly}
 }

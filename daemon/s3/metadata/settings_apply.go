@@ -28,7 +28,9 @@ func (s setting) differs(a, b *Bucket) bool {
 func laterSettings() (features []feature) {
 	for _, s := range bucketSettings {
 		if s.since != 0 {
-			features = append(features, feature{"UpdateBucket." + s.name, s.since, func(c *Command) bool { return s.isChangedBy(c.UpdateBucket) }})
+			features = append(features, feature{"UpdateBucket." + s.name, s.since, func(c *Command) bool {
+				return s.isChangedBy(c.UpdateBucket) || c.Import != nil && s.isChangedBy(&c.Import.Settings)
+			}})
 		}
 	}
 	return features
@@ -46,7 +48,7 @@ func (a *access) requireSettings(c *UpdateBucket) error {
 			}
 		}
 	}
-	return a.checkACLsOn(c.ACL != nil)
+	return cmp.Or(a.checkACLsOn(c.ACL != nil), a.checkACLCounts(c.ACL))
 }
 
 func (a *access) requireSetting(s setting, c *UpdateBucket) error {

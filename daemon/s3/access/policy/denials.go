@@ -86,3 +86,18 @@ func mayBeInBucket(pattern string, checkBucketName func(string) error) bool {
 	}
 	return checkBucketName(name) == nil || checkBucketName(name+"a") == nil || checkBucketName(name+"abc") == nil
 }
+
+// SlashedDenial returns a resource by which a denial names keys of a bucket that begin with a slash, or "". A
+// variable in the place of the bucket may stand for any.
+func (p *Policy) SlashedDenial(bucket string) string {
+	for _, s := range p.Statements {
+		for _, resource := range s.Resources.Members {
+			name, key, _ := strings.Cut(resource, "/")
+			isInBucket := matches(name, bucket) || strings.Contains(name, "${")
+			if s.Deny && isInBucket && strings.HasPrefix(key, "/") {
+				return arn + resource
+			}
+		}
+	}
+	return ""
+}

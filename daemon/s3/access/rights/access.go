@@ -42,6 +42,7 @@ type Bucket struct {
 	ReadOnly, Promoted bool   // likewise
 
 	Importing bool // see metadata.ImportMark
+	LikeMinIO bool // its ACLs allow nothing
 }
 
 // Attempt is one action that a caller wants to do, with what its decision may depend on.

@@ -80,7 +80,7 @@ func (a *Access) decide(try Attempt) (v verdict) {
 		v.reason = ownsPolicy
 	case policyDenies:
 		v.reason = deniedByPolicy
-	case block.BlockPublicACLs && try.Action.SetsACL() && ACL(a.cannedACL(try)).IsPublic():
+	case block.BlockPublicACLs && try.Action.SetsACL() && ACL(a.cannedACL(try)).IsPublic() && !a.bucket.LikeMinIO:
 		v.reason = blockedACL
 	case a.right >= v.need:
 		v.reason = byRight
@@ -88,7 +88,7 @@ func (a *Access) decide(try Attempt) (v verdict) {
 		v.reason = byKey
 	case policyAllows && !restricted && !unsigned:
 		v.reason = byPolicy
-	case aclAllows && !block.IgnorePublicACLs && a.bucket.Ownership != BucketOwnerEnforced:
+	case aclAllows && !block.IgnorePublicACLs && a.bucket.Ownership != BucketOwnerEnforced && !a.bucket.LikeMinIO:
 		v.reason = byACL
 	// The attempt is refused. The remaining cases only say why an allowance has not counted.
 	case policyAllows && restricted:

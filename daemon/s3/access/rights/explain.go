@@ -104,6 +104,9 @@ func (a *Access) describe(v verdict) string {
 	case unsignedPolicy:
 		return statement + " would allow it, but a request about the policy must be signed"
 	case ignoredACL:
+		if a.bucket.LikeMinIO {
+			return list + " would allow it, but the bucket is like MinIO"
+		}
 		return list + " would allow it, but the bucket has IgnorePublicAcls or BucketOwnerEnforced"
 	}
 	if a.Who.Policies != nil {

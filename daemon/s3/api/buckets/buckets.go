@@ -75,6 +75,7 @@ func parseCreate(r *s3request.Request) (create metadata.CreateBucket, err error)
 	if create.Lock, err = s3request.ParseBucketLock(r.HTTP.Header); err != nil {
 		return create, err
 	}
+	create.LikeMinIO = r.CreatesLikeMinIO
 	create.Ownership = rights.Ownership(r.Header("X-Amz-Object-Ownership"))
 	create.Region, create.Tags, err = readConfiguration(r)
 	return create, err

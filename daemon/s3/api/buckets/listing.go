@@ -64,9 +64,18 @@ func (l *listing) begin(root string) *s3request.Document {
 		Optional("Delimiter", l.encoding.Encode(l.page.Delimiter)).Optional("EncodingType", string(l.encoding)).Bool("IsTruncated", l.More)
 }
 
+// writeKeyAndTime begins the description of a version. MinIO lists milliseconds, so mc would take a copy without them for older.
+func (l *listing) writeKeyAndTime(d *s3request.Document, o *metadata.Object) *s3request.Document {
+	d.Text("Key", l.encoding.Encode(o.Key))
+	if l.Bucket.LikeMinIO {
+		return d.ExactTime("LastModified", o.Modified)
+	}
+	return d.Time("LastModified", o.Modified)
+}
+
 // writeObject describes an object in the open element.
 func (l *listing) writeObject(d *s3request.Document, o *metadata.Object, withOwner bool) {
-	d.Text("Key", l.encoding.Encode(o.Key)).Time("LastModified", o.Modified).ETag(o.ETag)
+	l.writeKeyAndTime(d, o).ETag(o.ETag)
 	if o.Checksum.Algorithm != "" {
 		kind := "FULL_OBJECT"
 		if o.Checksum.Composite {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
@@ -89,6 +90,9 @@ func readXML(r *s3request.Request, v any) error {
 var ACL = Setting{get: policy.GetBucketACL, put: policy.PutBucketACL, show: showACL, read: readACL}
 
 func showACL(b *metadata.Bucket) (*s3request.Document, error) {
+	if b.LikeMinIO {
+		return s3request.ACLDocument(rights.Private, b.Owner), nil
+	}
 	return s3request.ACLDocument(b.ACL, b.Owner), nil
 }
 

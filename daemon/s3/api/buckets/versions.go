@@ -44,7 +44,7 @@ func versionOf(o *metadata.Object) string { return string(cmp.Or(o.Version, meta
 
 func (l *listing) writeVersion(d *s3request.Document, o *metadata.Object) {
 	if o.DeleteMarker {
-		d.Open("DeleteMarker").Text("Key", l.encoding.Encode(o.Key)).Time("LastModified", o.Modified).Owner("Owner", cmp.Or(o.Owner, l.Bucket.Owner))
+		l.writeKeyAndTime(d.Open("DeleteMarker"), o).Owner("Owner", cmp.Or(o.Owner, l.Bucket.Owner))
 	} else {
 		l.writeObject(d.Open("Version"), o, true)
 	}

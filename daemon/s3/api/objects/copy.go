@@ -17,7 +17,7 @@ const selfCopyAttempts = 3
 
 // Copy answers CopyObject. A copy of an object onto itself starts again if that object was replaced meanwhile.
 func (h *Handlers) Copy(w http.ResponseWriter, r *s3request.Request) error {
-	request, err := parseCopy(r)
+	request, err := h.parseCopy(r)
 	if err != nil {
 		return err
 	}
@@ -56,14 +56,14 @@ type copyRequest struct {
 
 // parseCopy reads the headers of CopyObject: those of an ordinary upload, the source, and whether the user metadata and the
 // tags are replaced or copied.
-func parseCopy(r *s3request.Request) (c copyRequest, err error) {
+func (h *Handlers) parseCopy(r *s3request.Request) (c copyRequest, err error) {
 	header := r.HTTP.Header
 	if header[sourceRangeHeader] != nil {
 		return c, s3request.UnsupportedHeader(sourceRangeHeader)
 	}
 	var putErr, sourceErr, metaErr, tagsErr error
 	c.putRequest, putErr = parsePut(r.Key, header)
-	c.source, sourceErr = parseCopySource(header.Get(sourceHeader))
+	c.source, sourceErr = h.sourceOf(r)
 	c.replaceMeta, metaErr = parseDirective(header, "x-amz-metadata-directive")
 	c.replaceTags, tagsErr = parseDirective(header, "x-amz-tagging-directive")
 	if err := cmp.Or(putErr, sourceErr, metaErr, tagsErr); err != nil {
@@ -172,7 +172,7 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c co
 
 // CopyPart answers UploadPartCopy.
 func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
-	from, sourceErr := parseCopySource(r.Header(sourceHeader))
+	from, sourceErr := h.sourceOf(r)
 	span, rangeErr := parseSourceRange(r.Header(sourceRangeHeader))
 	if err := cmp.Or(sourceErr, rangeErr); err != nil {
 		return err

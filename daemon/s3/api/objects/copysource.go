@@ -33,6 +33,15 @@ type copySource struct {
 	version     metadata.VersionID // "" for the current one
 }
 
+// sourceOf returns the source that r names. The source's own bucket decides what its key means.
+func (h *Handlers) sourceOf(r *s3request.Request) (copySource, error) {
+	source, err := parseCopySource(r.Header(sourceHeader))
+	if err == nil {
+		source.key, err = r.KeyIn(h.metadata, source.bucket, source.key)
+	}
+	return source, err
+}
+
 // parseCopySource reads [/]bucket/key[?versionId=ID]. A plus is a space, as at Amazon.
 func parseCopySource(text string) (copySource, error) {
 	if strings.HasPrefix(text, "arn:") {

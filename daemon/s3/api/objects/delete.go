@@ -93,7 +93,7 @@ func (h *Handlers) DeleteMany(w http.ResponseWriter, r *s3request.Request) error
 	if err != nil {
 		return err
 	}
-	if deletions, entries := list.deletions(); len(deletions) > 0 {
+	if deletions, entries := list.deletions(bucket); len(deletions) > 0 {
 		result, err := h.deleteObjects(r, exactBucket(bucket), deletions...)
 		if err != nil {
 			return err
@@ -178,10 +178,10 @@ func readPlainDeleteList(document []byte) *deleteList {
 
 // deletions returns the deletions of the valid entries, and those entries in the same order. An entry
 // that is not valid gets its refusal here, and is not sent to the metadata.
-func (l *deleteList) deletions() (deletions []metadata.Deletion, entries []*deleteEntry) {
+func (l *deleteList) deletions(b *metadata.Bucket) (deletions []metadata.Deletion, entries []*deleteEntry) {
 	deletions = make([]metadata.Deletion, 0, len(l.Entries))
 	for _, entry := range l.Entries {
-		deletion, err := entry.deletion()
+		deletion, err := entry.deletion(b)
 		if err != nil {
 			entry.refusal = &s3error.Error{Code: s3error.CodeOf(err), Message: err.Error()}
 			continue
@@ -193,7 +193,10 @@ func (l *deleteList) deletions() (deletions []metadata.Deletion, entries []*dele
 }
 
 // deletion checks the entry. An empty VersionId means none, since some clients always send the element.
-func (e *deleteEntry) deletion() (d metadata.Deletion, err error) {
+func (e *deleteEntry) deletion(b *metadata.Bucket) (d metadata.Deletion, err error) {
+	if e.Key, err = b.KeyFor(e.Key); err != nil {
+		return d, err
+	}
 	d.Key = e.Key
 	if err := metadata.CheckKey(e.Key); err != nil {
 		return d, err

@@ -26,11 +26,11 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	put, err := parseFormPut(form.Fields)
+	put, err := h.parseFormPut(r, form.Fields)
 	if err != nil {
 		return err
 	}
-	r.Caller.CannedACL = formACL(form.Fields) // for policies; a form has it in a field instead of a header
+	r.Caller.CannedACL = s3request.KnownACL(formACL(form.Fields)) // a form has it in a field instead of a header
 	bucket, err := h.bucketFor(r, put)
 	if err != nil {
 		return err
@@ -43,13 +43,13 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 }
 
 // parseFormPut is parsePut for the fields of a form, which name the ACL and the tags in their own way.
-func parseFormPut(fields http.Header) (putRequest, error) {
-	key := fields.Get("Key")
-	if err := cmp.Or(metadata.CheckKey(key), s3request.CheckHeaders(fields, slices.Concat(s3request.LockHeaders(), s3request.EncryptionHeaders()))); err != nil {
+func (h *Handlers) parseFormPut(r *s3request.Request, fields http.Header) (putRequest, error) {
+	key, keyErr := r.KeyIn(h.metadata, r.Bucket, fields.Get("Key"))
+	header, headerErr := h.headersOfForm(r, fields)
+	obeyed := slices.Concat(s3request.LockHeaders(), s3request.EncryptionHeaders())
+	if err := cmp.Or(keyErr, headerErr, metadata.CheckKey(key), s3request.CheckHeaders(header, obeyed)); err != nil {
 		return putRequest{}, err
 	}
-	header := fields.Clone()
-	header.Set("X-Amz-Acl", formACL(fields))
 	put, err := parsePut(key, header)
 	put.via = metadata.ViaForm
 	if err != nil || fields.Get("Tagging") == "" {
@@ -59,6 +59,20 @@ func parseFormPut(fields http.Header) (putRequest, error) {
 		return putRequest{}, err
 	}
 	return put, s3rules.CheckTags(put.Meta.Tags, s3rules.MaxObjectTags)
+}
+
+// headersOfForm returns the headers that the fields stand for. A bucket like MinIO ignores their ACL.
+func (h *Handlers) headersOfForm(r *s3request.Request, fields http.Header) (http.Header, error) {
+	header := fields.Clone()
+	header.Set("X-Amz-Acl", formACL(fields))
+	if !s3request.HasSharingACL(header) {
+		return header, nil
+	}
+	b, err := r.PeekAt(h.metadata, r.Bucket)
+	if err == nil && b.LikeMinIO {
+		header = s3request.WithoutACL(header)
+	}
+	return header, err
 }
 
 func formACL(fields http.Header) string { return cmp.Or(fields.Get("Acl"), fields.Get("X-Amz-Acl")) }

@@ -36,7 +36,7 @@ func FuzzDocuments(f *testing.F) {
 		if err != nil {
 			return
 		}
-		deletions, entries := list.deletions()
+		deletions, entries := list.deletions(&metadata.Bucket{})
 		for i, deletion := range deletions {
 			entry, c := entries[i], deletion.Condition
 			if (entry.ETag != nil) != (c.IfMatch != "") || (entry.Size != nil) != (c.Size != nil) || (entry.LastModifiedTime != nil) != (c.Modified != nil) {

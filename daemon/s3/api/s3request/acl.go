@@ -23,6 +23,14 @@ func ParseCannedACL(text string) (rights.ACL, error) {
 	return "", InvalidArgument("x-amz-acl", text, "must be private, public-read, public-read-write or authenticated-read")
 }
 
+// KnownACL returns what policies see of a canned ACL: its text, or "" if weedd has no such ACL.
+func KnownACL(text string) string {
+	if _, err := ParseCannedACL(text); err != nil {
+		return ""
+	}
+	return text
+}
+
 // grant gives a permission to a key, or to a group.
 type grant struct {
 	ID         string `xml:"Grantee>ID"`

@@ -35,6 +35,9 @@ type Request struct {
 	CallerName  string // of its key; "" if it is anonymous
 	Holder      Holder // of its session; zero without one
 
+	// CreatesLikeMinIO says that a bucket which the request creates gets that mark.
+	CreatesLikeMinIO bool
+
 	// Claim is what the request says about its signature.
 	Claim *signature.Claim
 	// Authenticate verifies a claim that is known only once the body is read, as that of a form is, and sets Caller.

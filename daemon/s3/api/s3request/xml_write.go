@@ -112,6 +112,11 @@ func (d *Document) Time(name string, t time.Time) *Document {
 	return d.endElement(append(text[:len(text)-len("Z")], ".000Z"...), name)
 }
 
+// ExactTime is Time with milliseconds.
+func (d *Document) ExactTime(name string, t time.Time) *Document {
+	return d.endElement(t.UTC().AppendFormat(d.beginElement(name), "2006-01-02T15:04:05.000Z"), name)
+}
+
 // ETag adds the element ETag, and puts the quotes around etag.
 func (d *Document) ETag(etag string) *Document {
 	text := appendEscaped(append(d.beginElement("ETag"), "&quot;"...), etag)

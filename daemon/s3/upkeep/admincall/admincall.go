@@ -240,7 +240,11 @@ func (m *Master) command(ctx context.Context, c metadata.Command, _ io.Reader, _
 	if c.UpdateObject != nil {
 		c.Via = metadata.ViaRestore
 	}
-	return replyWith(m.Metadata.Do(ctx, c))
+	result, err := m.Metadata.Do(ctx, c)
+	if waits, ok := errors.AsType[*cluster.UpgradeError](err); ok && c.CreateBucket != nil && c.CreateBucket.LikeMinIO {
+		err = s3error.New(s3error.NotImplemented, "A bucket like MinIO %v.", waits) // an import then goes on without the mark
+	}
+	return replyWith(result, err)
 }
 
 // contentOf returns the content that a command of a restore brings, or nil.

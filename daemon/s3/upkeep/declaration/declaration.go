@@ -34,6 +34,7 @@ type Bucket struct {
 	Anonymous  string     `toml:"anonymous"` // a key of anonymousActions
 	Versioning bool       `toml:"versioning"`
 	CORS       []CORSRule `toml:"cors"`
+	LikeMinIO  bool       `toml:"like_minio"`
 }
 
 // anonymousActions has what everybody may do, by the words of `mc anonymous set`.

@@ -3,6 +3,7 @@ package s3admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -59,6 +60,7 @@ type Bucket struct {
 	Versioning    string `json:"versioning"`    // off, enabled or suspended
 	ObjectLock    bool   `json:"object_lock"`
 	PublicBy      string `json:"public_by,omitempty"` // policy or acl
+	LikeMinIO     bool   `json:"like_minio,omitempty"`
 
 	Replica Replica                `json:"replica,omitzero"`
 	CORS    []declaration.CORSRule `json:"cors,omitempty"` // only in a ChangedBucket
@@ -84,6 +86,8 @@ type BucketChange struct {
 
 	Versioning *bool                  `json:"versioning,omitempty"` // false suspends it, if it is enabled
 	CORS       []declaration.CORSRule `json:"cors,omitzero"`        // empty for none
+
+	LikeMinIO *bool `json:"like_minio,omitempty"`
 }
 
 // apply returns b as c asks for it.
@@ -103,6 +107,10 @@ func (c BucketChange) apply(b metadata.Bucket) (_ metadata.Bucket, err error) {
 	if c.ACL != nil {
 		b.ACL, err = parseACL(*c.ACL)
 	}
+	b.LikeMinIO = *cmp.Or(c.LikeMinIO, &b.LikeMinIO)
+	if b.LikeMinIO && c.ACL != nil && b.ACL.IsPublic() {
+		return b, fmt.Errorf("%w: an ACL allows nothing in a bucket like MinIO; give it a policy instead", volume.ErrBadRequest)
+	}
 	return b, cmp.Or(err, metadata.CheckQuota(b.Quota))
 }
 
@@ -117,7 +125,7 @@ func bucketOf(b metadata.Bucket) Bucket {
 		Name: b.Name, Owner: b.Owner, Rights: map[string]Right{}, ACL: cmp.Or(string(b.ACL), private), Created: b.Created.UTC(),
 		Objects: b.Usage.Objects, Uploads: b.Usage.Uploads, Bytes: b.Usage.Bytes, OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers,
 		QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Versioning: cmp.Or(strings.ToLower(string(b.Versioning)), "off"), ObjectLock: b.Lock != nil,
-		PublicBy: b.PublicBy(), Replica: Replica(b.Replica), Import: b.UnfinishedImport(),
+		PublicBy: b.PublicBy(), Replica: Replica(b.Replica), Import: b.UnfinishedImport(), LikeMinIO: b.LikeMinIO,
 	}
 	for key, right := range b.Grants {
 		out.Rights[key] = rightTexts[right]
@@ -168,6 +176,11 @@ func (s admin) changeBucket(ctx context.Context, c BucketChange) (out ChangedBuc
 	if err != nil {
 		return out, err
 	}
+	if marks := c.LikeMinIO != nil && *c.LikeMinIO; marks && !isNew && !old.LikeMinIO {
+		if err := CheckMarking(ctx, s.store, c.Name); err != nil {
+			return out, err
+		}
+	}
 	for _, command := range commands {
 		command.Bucket = metadata.BucketRef{Name: c.Name, ID: old.ID}
 		if err := s.do(ctx, command); err != nil {
@@ -176,6 +189,15 @@ func (s admin) changeBucket(ctx context.Context, c BucketChange) (out ChangedBuc
 	}
 	next, err := s.bucket(ctx, c.Name)
 	return ChangedBucket{Bucket: bucketOf(next), Changed: len(commands) > 0}, err
+}
+
+// CheckMarking returns an error if the mark "like MinIO" would put an object out of reach, or end a denial.
+func CheckMarking(ctx context.Context, store metadata.Store, bucket string) error {
+	_, err := admin{store}.ask(ctx, metadata.Query{Bucket: metadata.BucketRef{Name: bucket}, CheckMarking: &struct{}{}})
+	if errors.Is(err, volume.ErrBadRequest) { // a master cannot decode the query
+		return s3error.New(s3error.InvalidRequest, "A bucket can be like MinIO once all masters have 0.6.0 or later.")
+	}
+	return err
 }
 
 // planBucket returns the commands that make the bucket old as c asks for, or none if it is so already. A new bucket
@@ -190,14 +212,15 @@ func planBucket(c BucketChange, old metadata.Bucket, isNew bool) (commands []met
 		update.CORS = &next.CORS
 	}
 	if isNew {
-		commands = append(commands, metadata.Command{CreateBucket: &metadata.CreateBucket{Owner: next.Owner, ACL: next.ACL}})
+		commands = append(commands, metadata.Command{CreateBucket: &metadata.CreateBucket{Owner: next.Owner, ACL: next.ACL, LikeMinIO: next.LikeMinIO}})
 	} else {
 		update.Owner, update.ACL = changed(old.Owner, next.Owner), changed(old.ACL, next.ACL)
+		update.LikeMinIO = changed(old.LikeMinIO, next.LikeMinIO)
 	}
 	// Add may still set a first quota, since an earlier attempt may have ended right after creating the bucket.
 	replacesQuota := update.Quota != nil && old.Quota != metadata.Quota{}
 	replacesOthers := update.Versioning != nil && old.Versioning != metadata.Unversioned || update.CORS != nil && len(old.CORS) > 0
-	if c.Action == Add && (update.Owner != nil || update.ACL != nil || replacesQuota || replacesOthers) {
+	if c.Action == Add && (update.Owner != nil || update.ACL != nil || update.LikeMinIO != nil || replacesQuota || replacesOthers) {
 		return nil, s3error.New(s3error.BucketAlreadyExists, "bucket %s exists, with other settings; weedd s3 bucket set changes it", c.Name)
 	}
 	if update != (metadata.UpdateBucket{}) {

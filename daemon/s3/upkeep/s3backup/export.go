@@ -38,6 +38,8 @@ type Exported struct {
 	EncryptionKeys KeySet `json:"encryption_keys,omitempty"`
 	// NewerKeys are those of Keys that releases before 0.5.0 cannot restore.
 	NewerKeys int `json:"newer_keys,omitempty"`
+	// MarkedBuckets are those of Buckets that are like MinIO, which releases before 0.6.0 cannot restore.
+	MarkedBuckets int `json:"marked_buckets,omitempty"`
 }
 
 func (e *Exported) count(item metadata.Item) {
@@ -54,6 +56,9 @@ func (e *Exported) count(item metadata.Item) {
 		e.EncryptionKeys.Add(item.Target.Sealed.Key())
 	case item.Bucket != nil:
 		e.Buckets++
+		if item.Bucket.LikeMinIO {
+			e.MarkedBuckets++
+		}
 		e.Uploads += item.Bucket.Usage.Uploads
 	case item.Object.DeleteMarker || !item.Object.Replaced.IsZero(): // no current object
 		e.Versions++

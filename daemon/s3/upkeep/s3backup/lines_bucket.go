@@ -36,6 +36,9 @@ type bucketLine struct {
 	Notifications []notificationRule  `json:"notifications,omitempty"`
 	Replica       replica             `json:"replica,omitzero"`
 	ImportingFrom text                `json:"importing_from,omitempty"`
+
+	LikeMinIO        bool `json:"like_minio,omitempty"`
+	NamedOriginsOnly bool `json:"named_origins_only,omitempty"`
 }
 
 func encodeImport(m metadata.ImportMark) text {
@@ -58,6 +61,7 @@ func encodeBucket(b *metadata.Bucket) bucketLine {
 		PublicAccess: (*publicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: text(b.Policy), Lifecycle: convert(b.Lifecycle, encodeLifecycleRule),
 		Website: website(b.Website), Encryption: bucketEncryption(b.Encryption), Replica: replica(b.Replica),
 		Notifications: convert(b.Notifications, encodeNotificationRule), ImportingFrom: encodeImport(b.Import),
+		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly,
 	}
 }
 
@@ -71,6 +75,7 @@ func (d *MetadataDecoder) beginBucket(b *bucketLine) (*metadata.Item, error) {
 		PublicAccess: (*rights.PublicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: string(b.Policy), Lifecycle: convert(b.Lifecycle, decodeLifecycleRule),
 		Website: metadata.Website(b.Website), Encryption: metadata.BucketEncryption(b.Encryption), Replica: metadata.ReplicaRole(b.Replica),
 		Notifications: convert(b.Notifications, decodeNotificationRule), Import: decodeImport(b.ImportingFrom),
+		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly,
 	}}, nil
 }
 

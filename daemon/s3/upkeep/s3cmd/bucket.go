@@ -58,12 +58,13 @@ settings. --owner names the key that gets full access to it.` + quotaHelp + admi
 			Short: "Change the owner, the quota or other settings of a bucket",
 			Long: `Change a bucket. As in Amazon S3, the ACL public-read on a bucket only lets anybody list
 it. It does not make the objects readable: for that, they need public-read themselves, or
-the bucket needs a policy.` + quotaHelp + adminHelp,
+the bucket needs a policy.` + quotaHelp + likeMinIOHelp + adminHelp,
 			Example: `  weedd s3 bucket set photos --owner backup
   weedd s3 bucket set photos --acl private
   weedd s3 bucket set photos --quota-bytes 2TiB --quota-objects 1000000
   weedd s3 bucket set photos --quota-bytes 0
   weedd s3 bucket set photos --versioning
+  weedd s3 bucket set photos --like-minio
   echo '[{"origins": ["https://app.example.org"], "methods": ["GET", "PUT"]}]' | weedd s3 bucket set photos --cors /dev/stdin`,
 		}),
 		changingBucket(s3admin.Remove, &cobra.Command{
@@ -85,7 +86,7 @@ func bucketTable(list s3admin.BucketList) string {
 	fmt.Fprintln(table, "BUCKET\tOBJECTS\tOLD VERSIONS\tMARKERS\tSIZE\tQUOTA\tVERSIONING\tOPEN UPLOADS\tPUBLIC\tACL\tOWNER\tOTHER KEYS")
 	for _, k := range list.Buckets {
 		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", k.Name, k.Objects, k.OldVersions, k.DeleteMarkers, command.FormatBytes(k.Bytes),
-			describeQuota(k), describeVersioning(k), k.Uploads, describePublic(k), k.ACL, command.OrDash(k.Owner), describeRights(k.Rights))
+			describeQuota(k), describeVersioning(k), k.Uploads, describePublic(k), describeACL(k), command.OrDash(k.Owner), describeRights(k.Rights))
 	}
 	table.Flush()
 	for _, k := range list.Buckets {
@@ -119,6 +120,13 @@ func describeVersioning(b s3admin.Bucket) string {
 	return text
 }
 
+func describeACL(b s3admin.Bucket) string {
+	if b.LikeMinIO {
+		return "none, like MinIO"
+	}
+	return b.ACL
+}
+
 func describePublic(b s3admin.Bucket) string {
 	if b.PublicBy == "" {
 		return "no"
@@ -130,7 +138,7 @@ func describePublic(b s3admin.Bucket) string {
 func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	var o common
 	var owner, acl, corsFile string
-	var versioning bool
+	var versioning, likeMinIO, yes bool
 	quotaBytes := "0"
 	var quotaObjects int64
 	o.addFlags(cmd)
@@ -141,6 +149,10 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		cmd.Flags().Int64Var(&quotaObjects, "quota-objects", 0, "`number` of objects that the bucket may have; 0 for no limit")
 		cmd.Flags().BoolVar(&versioning, "versioning", false, "keep old versions; --versioning=false suspends that")
 		cmd.Flags().StringVar(&corsFile, "cors", "", "`file` with a JSON list of CORS rules, each with origins and methods; [] for none")
+		cmd.Flags().BoolVar(&likeMinIO, "like-minio", false, "give the bucket MinIO's habits; --like-minio=false ends them")
+	}
+	if action == s3admin.Set {
+		cmd.Flags().BoolVar(&yes, "yes", false, "do not ask if --like-minio makes objects private or public")
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		size, err := config.ParseSize(quotaBytes)
@@ -150,7 +162,7 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		change := s3admin.BucketChange{
 			Action: action, Name: args[0], Owner: ifGiven(cmd, "owner", owner), ACL: ifGiven(cmd, "acl", acl),
 			QuotaBytes: ifGiven(cmd, "quota-bytes", int64(size)), QuotaObjects: ifGiven(cmd, "quota-objects", quotaObjects),
-			Versioning: ifGiven(cmd, "versioning", versioning),
+			Versioning: ifGiven(cmd, "versioning", versioning), LikeMinIO: ifGiven(cmd, "like-minio", likeMinIO),
 		}
 		if corsFile != "" {
 			if change.CORS, err = readCORS(corsFile); err != nil {
@@ -158,7 +170,12 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 			}
 		}
 		if reflect.DeepEqual(change, s3admin.BucketChange{Action: s3admin.Set, Name: args[0]}) {
-			return command.UsageError("nothing to change; give --owner, --acl, --quota-bytes, --quota-objects, --versioning or --cors")
+			return command.UsageError("nothing to change; give --owner, --acl, --quota-bytes, --quota-objects, --versioning, --cors or --like-minio")
+		}
+		if action == s3admin.Set && change.LikeMinIO != nil {
+			if err := o.confirmMark(cmd, change.Name, likeMinIO, yes); err != nil {
+				return err
+			}
 		}
 		var done s3admin.ChangedBucket
 		if err := o.post(cmd, s3admin.BucketsPath, change, &done); err != nil {

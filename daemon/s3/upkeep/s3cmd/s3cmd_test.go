@@ -20,9 +20,11 @@ import (
 	"weedd/daemon/s3/access/issuer"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/metatest"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/daemon/s3/upkeep/collector"
 	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/s3/upkeep/s3cmd"
+	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/web"
 )
 
@@ -54,6 +56,7 @@ func startMaster(t *testing.T, issuers ...string) *master {
 		Metadata: s3admin.Audited{Store: m.store, Note: note}, Masters: oneMaster{issuers: set}, Issuers: set, Now: time.Now, Volumes: func(string) collector.Volumes { return m.volumes },
 		Targets: s3admin.TargetOptions{Test: testTarget, Open: openWebhook, View: func() *cluster.ViewS3 { return nil }, Now: time.Now},
 	})
+	routes = append(routes, (&admincall.Master{Metadata: m.store}).Routes(bulkhttp.Handler{Log: o.Log}, nil)...)
 	for _, route := range routes {
 		mux.HandleFunc(route.Method+" "+route.Path, func(w http.ResponseWriter, r *http.Request) {
 			if m.lose.Swap(false) {

@@ -204,6 +204,7 @@ func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, erro
 	if err := Repeat(ctx, func() error { return m.prepare(ctx, b, s, round) }); err != nil {
 		return Counts{}, err
 	}
+	b.Notes = append(b.Notes, s.markNotes(b.stored)...)
 	p := Pass{
 		Source: source, Store: m.Store, Bucket: b.stored, Versioned: s.Versioning != metadata.Unversioned, Locked: s.Lock != nil,
 		StoresPlain: m.activeKey.IsZero(), CountOnly: round.onlyCounts(), Thorough: round.isThorough(), Parallel: m.Parallel, Progress: m.Progress,
@@ -222,7 +223,7 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, s *settings, round Roun
 	case b.State == Importing:
 		err = m.open(ctx, b)
 	case !round.onlyCounts():
-		b.stored, err = m.Store.BeginImport(ctx, b.Name, m.Server.Endpoint, metadata.CreateBucket{Created: b.created})
+		b.stored, err = s.begin(ctx, m.Store, m.Server.Endpoint, b.created)
 	}
 	if err != nil || b.stored == nil {
 		return err

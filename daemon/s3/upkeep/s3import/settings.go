@@ -303,6 +303,10 @@ func (s *settings) takeEncryption(document []byte) (bool, error) {
 func (s *settings) updateOf(b *metadata.Bucket) (change metadata.UpdateBucket, differs bool) {
 	wanted := s.Bucket
 	wanted.Owner, wanted.Grants, wanted.Quota, wanted.Replica, wanted.Notifications = b.Owner, b.Grants, b.Quota, b.Replica, b.Notifications
+	wanted.LikeMinIO = b.LikeMinIO
+	if !b.LikeMinIO { // a master may be too old for this setting
+		wanted.NamedOriginsOnly = b.NamedOriginsOnly
+	}
 	change = *b.UpdateTo(wanted)
 	change.Owner, change.Quota = nil, nil
 	return change, !b.HasSettingsOf(&wanted)

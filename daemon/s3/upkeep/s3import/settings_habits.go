@@ -17,9 +17,11 @@ func (s *settings) noteHabits(ctx context.Context, source *Source) {
 		s.topic = "versioning"
 		s.note("Versions get new ids. An application that has stored ids will not find its versions by them.")
 	}
-	if len(s.CORS) == 0 && source.allowsEveryOrigin(ctx) {
+	if s.isMinIO {
+		s.NamedOriginsOnly = !source.allowsEveryOrigin(ctx)
+	} else if len(s.CORS) == 0 && source.allowsEveryOrigin(ctx) {
 		s.topic = "CORS"
-		s.note("The source allows every origin, and weedd allows none. If web pages use the bucket, give it rules after the import: weedd s3 bucket set BUCKET --cors FILE")
+		s.note("The source allows every origin, and that does not come. If web pages use the bucket, give it rules after the import: weedd s3 bucket set BUCKET --cors FILE")
 	}
 	var open struct{ Upload []struct{} }
 	if source.Get(ctx, "", url.Values{"uploads": {""}}, &open) == nil && len(open.Upload) > 0 {
@@ -31,7 +33,13 @@ func (s *settings) noteHabits(ctx context.Context, source *Source) {
 // allowsEveryOrigin reports whether the source would let the page of a stranger use the bucket.
 func (s *Source) allowsEveryOrigin(ctx context.Context) bool {
 	request := s3client.Request{Method: http.MethodGet, Query: url.Values{"location": {""}}, Header: http.Header{"Origin": {"https://origin.invalid"}}}
-	header, _ := s.client.Do(ctx, request, nil)
+	header, err := fetch(ctx, func() (http.Header, error) {
+		header, err := s.client.Do(ctx, request, nil)
+		return header, s.outcome(err)
+	})
+	if err != nil { // a refusal has the headers of CORS too
+		header = refusalOf(err).Header
+	}
 	return header.Get("Access-Control-Allow-Origin") != ""
 }
 

@@ -120,13 +120,14 @@ func TestEachSettingComesOrGetsANote(t *testing.T) {
 		"what never comes": {
 			answers{
 				"notification": "<NotificationConfiguration><QueueConfiguration><Queue>q</Queue></QueueConfiguration></NotificationConfiguration>",
-				"replication":  "<ReplicationConfiguration><Role>r</Role></ReplicationConfiguration>", "origin": "*", "location": "<LocationConstraint/>",
-				"uploads": "<ListMultipartUploadsResult><Upload/><Upload/></ListMultipartUploadsResult>", "bucket": `{"quota":0,"size":4096}`,
+				"replication":  "<ReplicationConfiguration><Role>r</Role></ReplicationConfiguration>",
+				"uploads":      "<ListMultipartUploadsResult><Upload/><Upload/></ListMultipartUploadsResult>", "bucket": `{"quota":0,"size":4096}`,
 			},
-			metadata.Bucket{}, []string{"notifications:", "replication:", "every origin", "not completed", "set photos --quota-bytes 4096B"},
+			metadata.Bucket{}, []string{"notifications:", "replication:", "not completed", "set photos --quota-bytes 4096B"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			c.answers["origin"] = "*" // MinIO's default
 			s, err := readSettings(t, true, c.answers)
 			if err != nil || !s.HasSettingsOf(&c.want) {
 				t.Errorf("got %+v, %v; want %+v", s.Bucket, err, c.want)

@@ -1,0 +1,168 @@
+package api
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+)
+
+func (l *lab) updateBucket(change metadata.UpdateBucket) {
+	l.t.Helper()
+	l.command(metadata.Command{Bucket: metadata.BucketRef{Name: "bucket"}, UpdateBucket: &change})
+}
+
+func (l *lab) likeMinIO(is bool) *lab {
+	l.updateBucket(metadata.UpdateBucket{LikeMinIO: &is})
+	return l
+}
+
+func denyStatement(actions, resource string) string {
+	return strings.Replace(allow(actions, resource), "Allow", "Deny", 1)
+}
+
+// beginUpload sends the only part of an upload, and returns what completes it.
+func (c client) beginUpload(path, body string, headers ...string) func() reply {
+	id := c.send("POST "+path+"?uploads", "", headers...).is(200).texts("UploadId")[0]
+	etag := etagIn(c.send("PUT "+path+"?partNumber=1&uploadId="+id, body).is(200).Header())
+	return func() reply {
+		return c.send("POST "+path+"?uploadId="+id, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+"</ETag></Part></CompleteMultipartUpload>")
+	}
+}
+
+func TestABucketLikeMinIODropsLeadingSlashes(t *testing.T) {
+	t.Parallel()
+	l := newLab(t).likeMinIO(true)
+	l.ann.send("PUT /bucket///a", "first").is(200)
+	l.ann.send("GET /bucket/%2Fa", "").is(200, "first")
+	l.ann.send("GET http://bucket.example.org//a", "").is(200, "first")
+	l.ann.beginUpload("/bucket//parts", "bytes")().is(200)
+	l.ann.postFields("", map[string]string{"key": "/form"}).is(204)
+
+	l.ann.send("PUT /plain", "").is(200)
+	l.ann.send("PUT /plain//a", "", "X-Amz-Copy-Source: bucket//a").is(200)
+	l.ann.send("GET /plain/a", "").is(404)
+	l.ann.send("PUT /bucket//copy", "", "X-Amz-Copy-Source: plain//a").is(200)
+
+	l.ann.send("POST /bucket?delete", "<Delete><Object><Key>/a</Key></Object><Object><Key>//</Key></Object></Delete>").is(200, "<Deleted><Key>a<", "<Error><Key>//<")
+	if got := strings.Join(l.ann.send("GET /bucket", "").texts("Key"), " "); got != "copy form parts" {
+		t.Errorf("the keys are %s", got)
+	}
+	l.ann.send("GET /bucket?prefix=/", "").is(200).lacks("<Key>")
+	for _, line := range []string{"GET /bucket//", "PUT /bucket//", "DELETE /bucket///", "GET /bucket//?acl"} {
+		l.ann.send(line, "").fails(s3error.InvalidArgument)
+	}
+}
+
+func TestALeadingSlashEscapesNoDenial(t *testing.T) {
+	t.Parallel()
+	l := newLab(t).likeMinIO(true)
+	l.putKeys("secret/x")
+	l.givePolicy("bob", allow("*", "bucket/*"), denyStatement("*", "bucket/secret/*"))
+	for _, line := range []string{"GET /bucket//secret/x", "PUT /bucket//secret/x", "DELETE /bucket//secret/x", "POST /bucket//secret/x?uploads"} {
+		l.bob.send(line, "").fails(s3error.AccessDenied)
+	}
+	l.bob.send("PUT /bucket/copy", "", "X-Amz-Copy-Source: bucket//secret/x").fails(s3error.AccessDenied)
+	l.bob.send("POST /bucket?delete", "<Delete><Object><Key>/secret/x</Key></Object></Delete>").is(200, "AccessDenied")
+	l.bob.postFields("", map[string]string{"key": "/secret/x"}).fails(s3error.AccessDenied)
+}
+
+func TestTheMarkPutsNoObjectOutOfReach(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	refused := func(why string, c metadata.Command) {
+		t.Helper()
+		c.Caller.Admin, c.Bucket.Name = true, "bucket"
+		if _, err := l.metadata.Do(t.Context(), c); err == nil || !strings.Contains(err.Error(), why) {
+			t.Errorf("got %v, want %s", err, why)
+		}
+	}
+	marking := metadata.Command{UpdateBucket: &metadata.UpdateBucket{LikeMinIO: new(true)}}
+	complete := l.ann.beginUpload("/bucket//a", "bytes")
+	refused("an open upload", marking)
+	complete().is(200)
+	refused("the object", marking)
+	l.ann.send("PUT /bucket?versioning", enableVersioning).is(200)
+	l.ann.send("DELETE /bucket//a", "").is(204)
+	refused("an old version", marking)
+
+	l = newLab(t).likeMinIO(true) // as if it was marked after a gateway had looked
+	refused("slash", metadata.Command{PutObject: &metadata.PutObject{Key: "/a"}})
+	refused("slash", metadata.Command{CreateUpload: &metadata.CreateUpload{Key: "/a"}})
+	refused("slash", metadata.Command{RestoreObject: &metadata.RestoreObject{Object: metadata.Object{Key: "/a"}}})
+}
+
+func TestABucketLikeMinIOIgnoresACLs(t *testing.T) {
+	t.Parallel()
+	const public = "X-Amz-Acl: public-read"
+	l := newLab(t)
+	l.ann.send("PUT /bucket/before", "", public).is(200)
+	l.ann.send("PUT /bucket?acl", "", public).is(200)
+	l.likeMinIO(true).givePolicy("bob", allow("GetObject PutObject", "bucket/*"))
+	for _, path := range []string{"/bucket", "/bucket/before"} {
+		l.anonymous.send("GET "+path, "").is(403)
+		l.ann.send("GET "+path+"?acl", "").is(200).lacks("AllUsers")
+		l.ann.send("PUT "+path+"?acl", "", public).fails(s3error.NotImplemented)
+	}
+	l.bob.send("PUT /bucket/put", "", public).is(200)
+	l.bob.send("PUT /bucket/query?x-amz-acl=public-read", "").is(200)
+	l.bob.send("PUT /bucket/grant", "", "X-Amz-Grant-Read: id=ann", "X-Amz-Acl: unknown").is(200)
+	l.bob.send("PUT /bucket/grant?acl", "", "X-Amz-Acl: private").is(200)
+	l.bob.send("PUT /bucket/copy", "", public, "X-Amz-Copy-Source: bucket/put").is(200)
+	l.bob.beginUpload("/bucket/parts", "bytes", public)().is(200)
+	l.bob.postFields("", map[string]string{"key": "form", "acl": "public-read"}).is(204)
+
+	l.likeMinIO(false)
+	l.anonymous.send("GET /bucket/before", "").is(200)
+	for _, key := range []string{"put", "query", "grant", "copy", "parts", "form"} {
+		l.anonymous.send("GET /bucket/"+key, "").is(403)
+	}
+}
+
+func TestInABucketLikeMinIOOnlyADenialOfAFurtherActionCounts(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	etag := etagIn(l.ann.send("PUT /bucket/source", "", "X-Amz-Tagging: scan=clean").Header())
+	l.ann.send("PUT /bucket/blind", "").is(200)
+	allGet := func(status int) {
+		t.Helper()
+		l.bob.send("PUT /bucket/tagged", "", "X-Amz-Tagging: a=b").is(status)
+		l.bob.send("PUT /bucket/copy", "", "X-Amz-Copy-Source: bucket/source").is(status)
+		l.bob.send("PUT /bucket/blind", "", "If-Match: "+etag).is(status)
+		l.bob.send("PUT /bucket/blind?acl", "", "X-Amz-Acl: private").is(status)
+	}
+	allowed := allow("PutObject", "bucket/*") + "," + allow("GetObject", "bucket/source")
+	l.givePolicy("bob", allowed)
+	allGet(403)
+	l.likeMinIO(true)
+	allGet(200)
+	l.ann.send("GET /bucket/copy?tagging", "").is(200, "clean")
+	l.bob.send("GET /bucket/source?tagging", "").is(403)
+	l.bob.send("PUT /bucket/copy", "", "X-Amz-Copy-Source: bucket/tagged").is(403)
+	l.givePolicy("bob", allowed, denyStatement("PutObjectTagging", "bucket/tagged"), denyStatement("GetObjectTagging", "bucket/source"), denyStatement("GetObject PutObjectAcl", "bucket/blind"))
+	allGet(403)
+}
+
+func TestOnlyABucketLikeMinIOListsMilliseconds(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	object := metadata.Object{Key: "a", Modified: time.UnixMilli(1234)}
+	l.command(metadata.Command{Bucket: metadata.BucketRef{Name: "bucket"}, RestoreObject: &metadata.RestoreObject{Object: object}})
+	for _, line := range []string{"GET /bucket", "GET /bucket?list-type=2", "GET /bucket?versions"} {
+		l.likeMinIO(false).ann.send(line, "").is(200, ":01.000Z")
+		l.likeMinIO(true).ann.send(line, "").is(200, ":01.234Z")
+	}
+}
+
+func TestTheSettingMarksOnlyNewBuckets(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, func(o *Options) { o.LikeMinIO = true })
+	l.ann.send("PUT /new", "", "X-Amz-Acl: public-read").is(200)
+	for bucket, status := range map[string]int{"/new": 200, "/bucket": 404} {
+		l.ann.send("PUT "+bucket, "").is(200)
+		l.ann.send("PUT "+bucket+"//a", "").is(200)
+		l.ann.send("GET "+bucket+"/a", "").is(status)
+	}
+}

@@ -1,0 +1,51 @@
+package s3import
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/volume"
+)
+
+const markTopic = "like MinIO"
+
+// begin creates weedd's bucket. One from MinIO is marked as like MinIO, unless a master is too old for that.
+func (s *settings) begin(ctx context.Context, store admincall.Client, source string, created time.Time) (*admincall.ImportedBucket, error) {
+	create := metadata.CreateBucket{Created: created, LikeMinIO: s.isMinIO, NamedOriginsOnly: s.NamedOriginsOnly}
+	b, err := store.BeginImport(ctx, s.Name, source, create)
+	// An old master cannot read the command, and a new one refuses it on behalf of the old.
+	isTooOld := errors.Is(err, volume.ErrBadRequest) || s3error.CodeOf(err) == s3error.NotImplemented
+	if s.isMinIO && isTooOld {
+		return store.BeginImport(ctx, s.Name, source, metadata.CreateBucket{Created: created})
+	}
+	return b, err
+}
+
+// markNotes says which of MinIO's habits weedd's bucket has. stored is nil until that is created.
+func (s *settings) markNotes(stored *admincall.ImportedBucket) []Note {
+	if !s.isMinIO {
+		return nil
+	}
+	if stored != nil && !stored.LikeMinIO {
+		return []Note{UnmarkedNote(s.Name)}
+	}
+	notes := []Note{{markTopic, "The bucket gets this mark. So it drops the leading slashes of keys, and ignores ACLs."}}
+	switch {
+	case len(s.CORS) > 0:
+	case s.NamedOriginsOnly:
+		notes = append(notes, Note{"CORS", "The source restricts the origins of web pages, so the import opens none. Name yours in s3.cors_origins."})
+	default:
+		notes = append(notes, Note{"CORS", "By default, web pages of any origin may send signed requests. For unsigned ones, name the origins in s3.cors_origins."})
+	}
+	return notes
+}
+
+// UnmarkedNote is for a bucket from MinIO that is not marked as like MinIO.
+func UnmarkedNote(bucket string) Note {
+	return Note{markTopic, "The bucket lacks this mark, which an import cannot set while a master has 0.5.0. So a key with a leading slash names another object, " +
+		"ACLs make uploads public, and web pages need CORS rules. Once all masters are upgraded, run: weedd s3 bucket set " + bucket + " --like-minio"}
+}
