@@ -13,6 +13,7 @@ import (
 	"weedd/daemon/front"
 	"weedd/daemon/s3/access/audit"
 	"weedd/daemon/s3/api"
+	"weedd/daemon/s3/api/buckets"
 	"weedd/daemon/s3/api/objects"
 	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/s3/metadata"
@@ -101,6 +102,7 @@ func (d *Daemon) startS3() {
 
 		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2, CheckKeys: role.CheckKeys, Site: replicaSite{d.master.adminCalls, d},
 		LikeMinIO: d.cfg.S3.LikeMinIO,
+		Origins:   buckets.StoreOrigins{Configured: d.cfg.S3.CORSOrigins, MinIO: d.cfg.S3.MinIOOrigins, MinIOForAll: d.cfg.S3.MinIOCORS},
 	})
 	p.setLimits(d.cfg)
 	p.http = front.NewHTTP(front.TracedAs(d.tracer, d.access.TrustProxies(d.refuseOwnBackups(p.gateway)), s3Route), d.log)

@@ -30,6 +30,7 @@ var (
 
 const (
 	minioBuckets = "MINIO_DEFAULT_BUCKETS"
+	minioOrigins = "MINIO_API_CORS_ALLOW_ORIGIN"
 	fileSuffix   = "_FILE"
 )
 
@@ -162,6 +163,9 @@ func (in *input) setBy(variable, key string, value any) {
 // completeDeclaration checks that the access key has exactly one secret.
 func (in *input) completeDeclaration(cfg *Config) {
 	s3 := &cfg.S3
+	if list := in.text(minioOrigins); list != "" && len(s3.CORSOrigins) == 0 {
+		s3.MinIOOrigins, in.aliases[minioOrigins] = splitWords(cleanText(list)), minioOrigins
+	}
 	s3.Ignored = in.ignoredVariables()
 	s3.SecretKey = in.secret
 	if in.secret != "" {

@@ -458,7 +458,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"s3.console": {"9001", Listen{Host: "", Port: 9001}}, "s3.website": {"9080", Listen{Host: "", Port: 9080}}, "s3.website_url": {"https://sites.example", "https://sites.example"},
 		"s3.issuers": {`[{ url = "https://a.example", name = "A, B" }]`, []Issuer{{URL: "https://a.example", Name: "A, B"}}},
 
-		"s3.signature_v2": {"false", false}, "s3.like_minio": {"true", true}, "name": {"n1", "n1"}, "access.s3_only": {"true", true},
+		"s3.signature_v2": {"false", false}, "s3.like_minio": {"true", true}, "s3.cors_origins": {"https://*.a.test", []string{"https://*.a.test"}}, "name": {"n1", "n1"}, "access.s3_only": {"true", true},
 		"s3.admin": {"true", true}, "s3.declaration": {"/s3.toml", "/s3.toml"},
 		"s3.access_key": {"app", "app"}, "s3.encryption_key": {"/k", "/k"}, "s3.secret_key_file": {"/k", "/k"}, "s3.buckets": {"aaa,bbb:download", []string{"aaa", "bbb:download"}},
 	}

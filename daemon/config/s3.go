@@ -38,11 +38,15 @@ type S3 struct {
 	Declaration   string        `mapstructure:"declaration"`     // a file with more keys and buckets, or its text; see ReadDeclaration
 	SignatureV2   bool          `mapstructure:"signature_v2"`    // accept signatures of version 2
 	LikeMinIO     bool          `mapstructure:"like_minio"`      // the buckets that clients create get that mark
+	CORSOrigins   []string      `mapstructure:"cors_origins"`    // whose pages may use a bucket without CORS rules
 	EncryptionKey string        `mapstructure:"encryption_key"`  // a file with the keys that encrypt objects; "" for none
 	Issuers       []Issuer      `mapstructure:"issuers"`         // whose tokens can get sessions
 
 	SecretKey Secret   `mapstructure:"-"` // from a variable, in place of SecretKeyFile; see ReadSecret
 	Ignored   []string `mapstructure:"-"` // the names of MinIO's variables that are set in vain
+
+	MinIOOrigins []string `mapstructure:"-"` // from MinIO's variable; they count for buckets like MinIO
+	MinIOCORS    bool     `mapstructure:"-"` // all buckets treat web pages as those do, because `weedd server` has begun the store
 }
 
 // HasS3 reports whether the daemon serves S3.
@@ -87,6 +91,12 @@ func isOrigin(text string) bool {
 	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && strings.TrimSuffix(text, "/") == u.Scheme+"://"+u.Host
 }
 
+// isOriginPattern allows any scheme, since the pages of apps have their own, such as capacitor://localhost.
+func isOriginPattern(text string) bool {
+	scheme, host, _ := strings.Cut(strings.TrimSuffix(text, "/"), "://")
+	return scheme != "" && host != "" && !strings.ContainsAny(host, "/?#@, ") && strings.Count(text, "*") <= 1
+}
+
 // isOriginByName is isOrigin for a host that is no IP address.
 func isOriginByName(text string) bool {
 	u, err := url.Parse(text)
@@ -101,6 +111,11 @@ func (c *check) s3() {
 	}
 	if text := c.S3.WebsiteURL; text != "" && !isOriginByName(text) {
 		c.complain("s3.website_url", "%q is not the address of a domain; write it with a scheme and without a path, as in https://sites.example.net", volume.Clip(text))
+	}
+	for _, origin := range c.S3.CORSOrigins {
+		if origin != "*" && !isOriginPattern(origin) {
+			c.complain("s3.cors_origins", "%q is not an origin; write *, or a scheme and a host with at most one *, as in https://*.example.org", volume.Clip(origin))
+		}
 	}
 	for _, name := range c.S3.Domains {
 		_, err := netip.ParseAddr(name)

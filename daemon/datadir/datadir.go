@@ -37,6 +37,9 @@ const (
 	lockFile        = "lock"
 )
 
+// MinIOCORSFile is there if the node has begun with config.S3.MinIOCORS.
+const MinIOCORSFile = "minio-cors"
+
 // Dir is the directory that holds a node's identity. It is locked against a second
 // process while open. Safe for concurrent use.
 type Dir struct {

@@ -23,6 +23,7 @@ func (r *Roster) NodeConfig(host config.Config, m Member) config.Config {
 	port := func(m Member, which int) int { return host.DiskPorts + m.Slot*config.PortsPerDisk + which }
 	cfg := host
 	cfg.Disks = nil
+	cfg.S3.MinIOCORS = r.MinIOCORS
 	cfg.Data, cfg.Name, cfg.Roles = NodeDir(m.Path), m.Name, cluster.RoleVolume
 	if m.Master {
 		cfg.Roles |= cluster.RoleMaster

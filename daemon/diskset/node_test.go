@@ -18,3 +18,13 @@ func TestANodeWarnsOfOpenPortsOnlyIfThoseOfItsHostAre(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoreKeepsTheDefaultForPagesThatItHasBegunWith(t *testing.T) {
+	for _, begunWith := range []bool{false, true} {
+		host := config.Default()
+		host.S3.MinIOCORS = !begunWith
+		if got := (&Roster{MinIOCORS: begunWith}).NodeConfig(host, Member{}).S3.MinIOCORS; got != begunWith {
+			t.Errorf("got %t, want %t", got, begunWith)
+		}
+	}
+}

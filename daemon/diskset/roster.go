@@ -24,6 +24,8 @@ type Roster struct {
 	Stamp int `json:"stamp,omitempty"`
 	// Undoable has the masters whose disks were replaced since a master has last led; see undo.go.
 	Undoable []Member `json:"undoable,omitempty"`
+	// MinIOCORS says that the store has begun with config.S3.MinIOCORS.
+	MinIOCORS bool `json:"minio_cors,omitempty"`
 
 	OldNode          volume.NodeID `json:"old_node,omitempty"` // while a conversion is under way; see convert.go
 	IsOldNodeStopped bool          `json:"old_node_stopped,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"weedd/daemon/datadir"
 	"weedd/daemon/diskset"
 	"weedd/volume/base/vfs"
 )
@@ -31,7 +32,11 @@ func (s *supervisor) findOldNode(roster *diskset.Roster, sights []diskset.Sight)
 		return false, nil
 	}
 	s.log.Warn("the store does not survive the loss of a disk until `weedd disk convert` has finished", "data", s.cfg.Data)
-	s.change(func() { s.oldNode, s.workers = old, append(s.workers, &worker{path: s.cfg.Data, isOld: true}) })
+	trait, _ := datadir.Unlocked(vfs.OS{}, s.cfg.Data).Read(datadir.MinIOCORSFile) // a file that cannot be read opens nothing
+	s.change(func() {
+		s.oldNode, s.oldHasMinIOCORS = old, trait != ""
+		s.workers = append(s.workers, &worker{path: s.cfg.Data, isOld: true})
+	})
 	return true, nil
 }
 
@@ -41,6 +46,7 @@ func (s *supervisor) orderForOld(w *worker, o order) order {
 	mayStart := w.isFresh && w.sight().Trouble == "" && time.Now().After(w.startAt)
 	if isWanted && (mayStart || w.order.Config != nil) {
 		o.Node, o.Config, o.Memory = s.oldNode, new(diskset.OldNodeConfig(s.withKey(s.cfg))), s.memory
+		o.Config.S3.MinIOCORS = s.oldHasMinIOCORS
 	}
 	return o
 }
@@ -74,6 +80,6 @@ func (s *supervisor) takeStep(ctx context.Context, step diskset.Step, isDryRun b
 	}
 	s.log.Info("an operator begins the conversion", "disks", len(sights))
 	roster = diskset.NewRoster(sights)
-	roster.OldNode = s.oldNode
+	roster.OldNode, roster.MinIOCORS = s.oldNode, s.oldHasMinIOCORS
 	return s.publish(ctx, roster)
 }

@@ -62,7 +62,9 @@ func (s *supervisor) open(ctx context.Context) error {
 		return &NoStoreError{strings.Split(err.Error(), "\n")}
 	}
 	s.log.Info("the disks are blank, so a new store begins on them", "disks", len(sights))
-	return s.publish(ctx, diskset.NewRoster(sights))
+	roster = diskset.NewRoster(sights)
+	roster.MinIOCORS = cfg.S3.MinIOCORS
+	return s.publish(ctx, roster)
 }
 
 // claim gives blank disks their ids, and returns them with those.

@@ -51,6 +51,8 @@ type supervisor struct {
 	changedAt     time.Time
 	turn          int // counts connections
 	unservedSince map[int]time.Time
+
+	oldHasMinIOCORS bool // the old node has begun with config.S3.MinIOCORS
 }
 
 // Run runs the host's nodes until ctx ends, and then stops them. On blank disks it first makes a store.

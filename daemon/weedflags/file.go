@@ -86,6 +86,7 @@ func (s *Start) load(l config.Loader) (config.Config, error) {
 	if !errors.As(err, &refused) {
 		bindS3(&loaded.Config)
 		s3 := &loaded.S3
+		s3.MinIOCORS = s.minioCORS
 		s3.Ignored = slices.DeleteFunc(s3.Ignored, func(name string) bool { return slices.Contains(s.obeyed, name) })
 		if s.rootIsAdmin && s3.AccessKey != "" && config.Getenv(l.Env, "WEEDD_S3_ADMIN") == "" {
 			s3.Admin = true

@@ -56,6 +56,7 @@ func (h host) parseMinIO(m MinIO) (*Start, error) {
 func (h host) parseMinIODisks() (*Start, error) {
 	t := translation{host: h, cfg: config.Default()}
 	t.start = &Start{flags: map[string]string{"disks": "DIR"}, s3Alone: true, olderMinIO: true, rootIsAdmin: true}
+	t.start.minioCORS = true // the roster of the disks says whether the store has begun with it
 	t.cfg.Disks, t.cfg.Address, t.cfg.Roles = h.minio.Dirs, "127.0.0.1", cluster.RoleMaster|cluster.RoleVolume
 	if paths, _ := t.cfg.DiskPaths(); len(paths) > 0 { // where `server DIR` has left a store that can be converted
 		t.cfg.Data, t.cfg.Volume.Disks = filepath.Join(paths[0], "weedd-server"), []config.Disk{{Path: paths[0]}}

@@ -143,3 +143,17 @@ func TestOnlyAStoreWithS3AloneAndOneNodeMakesItsOwnKey(t *testing.T) {
 		t.Errorf("a node for file ids: %+v", cfg)
 	}
 }
+
+func TestOnlyAVolumeThatMinIOsCommandHasBegunAdmitsPages(t *testing.T) {
+	t.Parallel()
+	const server = "server data"
+	env := slices.Concat(minioKey, []string{"MINIO_API_CORS_ALLOW_ORIGIN=https://a.test,https://b.test"})
+	for _, first := range []string{server, imageCommand} {
+		h := newHost(t)
+		for _, line := range []string{first, server, imageCommand} {
+			if s3 := startWith(t, h, line, env...).S3; s3.MinIOCORS != (first == server) || s3.LikeMinIO || len(s3.MinIOOrigins) != 2 {
+				t.Errorf("%s after %s: %+v", line, first, s3)
+			}
+		}
+	}
+}

@@ -17,6 +17,7 @@ var (
 	s3Alone     = trait{"s3-alone", "With -s3.auto, this file makes the node a store with S3 alone."}
 	obeysMinIO  = trait{"minio-variables", "With -s3.auto, this file makes MinIO's variables count, also the older ones."}
 	rootIsAdmin = trait{"root-is-admin", "With weedd server, this file has the root user added as an admin key."}
+	minioCORS   = trait{datadir.MinIOCORSFile, "With -s3.auto, this file lets web pages of any origin send signed requests by default."}
 )
 
 // has reports whether the node has a trait. If it lacks it, it gets it if getsIt is true.
@@ -49,6 +50,7 @@ func (t *translation) s3Auto() {
 	s.s3Alone = t.has(s3Alone, isNew && (config.DeclaresKey(t.env) || config.SetsS3(t.env)))
 	s.olderMinIO = t.has(obeysMinIO, isNew) || byMinIO
 	s.rootIsAdmin = byMinIO && t.has(rootIsAdmin, isNew)
+	s.minioCORS = t.has(minioCORS, isNew && byMinIO)
 	s.neverJoined = !t.exists(filepath.Join(s.State, datadir.MembersFile))
 	if s.s3Alone || byMinIO {
 		t.cfg.S3.HTTP = config.Listen{Port: config.DefaultS3Port}

@@ -32,6 +32,7 @@ type Start struct {
 	s3Alone     bool     // see s3Auto; MinIO's variables count then
 	olderMinIO  bool     // they count in any case, and so do the older ones
 	rootIsAdmin bool     // s3.admin is true by default
+	minioCORS   bool     // see config.S3
 	neverJoined bool     // it has -s3.auto, and has never met another node
 	obeyed      []string // MinIO's variables that were read in place of flags
 }

@@ -25,6 +25,7 @@ import (
 	"weedd/daemon/s3/access/requestlimit"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/access/sts"
+	"weedd/daemon/s3/api/buckets"
 	"weedd/daemon/s3/api/minioadmin"
 	"weedd/daemon/s3/api/objects"
 	"weedd/daemon/s3/api/s3error"
@@ -56,6 +57,7 @@ type Options struct {
 	Log          *slog.Logger
 	OnlyVersion4 bool // refuse signatures of version 2
 	LikeMinIO    bool // the buckets that clients create get that mark
+	Origins      buckets.StoreOrigins
 	// CheckKeys returns an error if this master lacks a key of encryption for the store. May be nil.
 	CheckKeys func(*metadata.Summary) error
 	Site      secondsite.Site // for the buckets that are replicas; may be nil
@@ -193,6 +195,9 @@ func (g *Gateway) checkPause(w *response, r *s3request.Request, who claimant) er
 
 // authenticateLate is Request.Authenticate. The body cannot be read twice, so it never relies on the cache.
 func (g *Gateway) authenticateLate(w *response, r *s3request.Request, claim *signature.Claim) error {
+	if err := admitPage(w, r, claim.AccessKey != ""); err != nil {
+		return err
+	}
 	who, err := newClaimant(claim, r.Now())
 	if err != nil {
 		return err
@@ -237,13 +242,13 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	}
 	who, err := newClaimant(r.Claim, r.Now())
 	if err != nil {
-		return cmp.Or(allowOrigin(w, r, g.metadata), err) // a page must learn that its session has expired
+		return cmp.Or(g.allowOrigin(w, r), err) // a page must learn that its session has expired
 	}
 	// The pause comes before the CORS rules, because reading those is a call to the leader.
 	if err := g.checkPause(w, r, who); err != nil {
 		return err
 	}
-	if err := allowOrigin(w, r, g.metadata); err != nil {
+	if err := g.allowOrigin(w, r); err != nil {
 		return err
 	}
 	if err := g.ignoreACL(r, op); err != nil {
@@ -287,9 +292,9 @@ func (g *Gateway) serveUnresolved(w *response, r *s3request.Request, why error) 
 	}
 	if r.HTTP.Method == http.MethodOptions {
 		w.operation = "OptionsObject"
-		return preflight(w, r, g.metadata)
+		return g.preflight(w, r)
 	}
-	return cmp.Or(allowOrigin(w, r, g.metadata), why)
+	return cmp.Or(g.allowOrigin(w, r), why)
 }
 
 // admit refuses the requests that no key could make acceptable.

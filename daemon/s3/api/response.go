@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"weedd/daemon/s3/access/queryapi"
+	"weedd/daemon/s3/api/buckets"
 	"weedd/volume/web"
 )
 
@@ -19,6 +20,8 @@ type response struct {
 	limited   bool   // the request's key is over its limit
 	calls     callRecord
 	api       queryapi.API // whose form an error has, once a call of STS or IAM is read
+
+	pageAccess buckets.PageAccess // of the request's origin
 
 	isWebsite   bool
 	inPlaceOfOK int // the status of the error that a web site's error document stands for; 0 for none

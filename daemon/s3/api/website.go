@@ -60,7 +60,7 @@ func (g *Gateway) serveWebsite(w *response, r *s3request.Request, at address) er
 	r.Caller = anonymousCaller(r.HTTP)
 	r.ChargeCaller()
 	if r.HTTP.Method == http.MethodOptions {
-		return preflight(w, r, g.metadata)
+		return g.preflight(w, r)
 	}
 	if !isRead(r.HTTP) {
 		return s3error.New(s3error.MethodNotAllowed, "A web site can only be read.")

@@ -22,7 +22,7 @@ func AllowOrigin(response http.Header, rules []s3rules.CORSRule, r *http.Request
 	if method == "" { // it is no preflight, which names the method of the request to come
 		method = r.Method
 	}
-	headers := strings.FieldsFunc(strings.ToLower(strings.Join(r.Header.Values(requestHeaders), ",")), func(c rune) bool { return c == ',' || c <= ' ' })
+	headers := announcedHeaders(r)
 	response.Set("Vary", "Origin, "+requestHeaders+", "+RequestMethod)
 	if len(headers) > maxRequestHeaders {
 		return false
@@ -34,6 +34,11 @@ func AllowOrigin(response http.Header, rules []s3rules.CORSRule, r *http.Request
 		}
 	}
 	return false
+}
+
+// announcedHeaders returns the headers that a preflight names, in lower case.
+func announcedHeaders(r *http.Request) []string {
+	return strings.FieldsFunc(strings.ToLower(strings.Join(r.Header.Values(requestHeaders), ",")), func(c rune) bool { return c == ',' || c <= ' ' })
 }
 
 // maxRequestHeaders bounds the work of one request, which compares each header with each pattern.
