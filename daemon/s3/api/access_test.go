@@ -33,7 +33,7 @@ func TestAPolicyIsPutReadAndDeleted(t *testing.T) {
 	l.ann.send("GET /bucket?policyStatus", "").is(200, "<IsPublic>true<")
 	l.anonymous.send("GET /bucket/k", "").is(200, "bytes")
 	l.anonymous.send("GET /bucket/k?response-content-type=text/html", "").is(400)
-	l.anonymous.send("GET /bucket/missing", "").fails(s3error.AccessDenied)
+	l.anonymous.send("GET /bucket/missing", "").fails(s3error.NoSuchKey)
 	l.ann.send("DELETE /bucket?policy", "").is(204)
 	l.anonymous.send("GET /bucket/k", "").fails(s3error.AccessDenied)
 }
@@ -150,4 +150,24 @@ func TestOwnershipControlsDecideOwnersAndTurnACLsOff(t *testing.T) {
 	l.ann.send("GET /bucket/public?acl", "").is(200, "bob", "AllUsers")
 	l.ann.send("PUT /other", "", "X-Amz-Object-Ownership: BucketOwnerEnforced").is(200)
 	l.ann.send("GET /other?ownershipControls", "").is(200, "BucketOwnerEnforced")
+}
+
+func TestWhoeverCouldReadAnyObjectOfAKeyLearnsThatItIsMissing(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.ann.send("PUT /bucket?versioning", enableVersioning).is(200)
+	l.putKeys("open/deleted")
+	marker := "GET /bucket/open/deleted?versionId=" + l.ann.send("DELETE /bucket/open/deleted", "").Header().Get("X-Amz-Version-Id")
+	ifTagged := func(statement string) string {
+		return strings.TrimSuffix(statement, "}") + `, "Condition": {"StringEquals": {"s3:ExistingObjectTag/a": "b"}}}`
+	}
+	l.givePolicy("bob", allow("GetObject", "bucket/open/*"), ifTagged(allow("GetObject", "bucket/tagged")), ifTagged(denyStatement("GetObject", "bucket/open/tagged")))
+	for _, key := range []string{"open/missing", "open/deleted"} {
+		l.bob.send("GET /bucket/"+key, "").fails(s3error.NoSuchKey, "does not exist").has("X-Amz-Delete-Marker: ", "X-Amz-Version-Id: ")
+	}
+	for _, line := range []string{"GET /bucket/other", "GET /bucket/tagged", "GET /bucket/open/tagged", marker} {
+		l.bob.send(line, "").fails(s3error.AccessDenied)
+	}
+	l.givePolicy("bob", allow("GetObjectVersion", "bucket/*"))
+	l.bob.send(marker, "").fails(s3error.NoSuchVersion).has("X-Amz-Delete-Marker: ")
 }

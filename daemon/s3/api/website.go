@@ -122,8 +122,8 @@ func (g *Gateway) sendPage(w *response, r *s3request.Request, site metadata.Webs
 	return nil
 }
 
-// checkExists returns NoSuchKey for a page that is missing, if the visitor could read it otherwise. The port of S3
-// says that only to callers who may list, as Amazon's does.
+// checkExists returns NoSuchKey for a page that is missing, if the visitor could read it otherwise. A leader of
+// 0.5.0 says that only if it is asked in this way.
 func (g *Gateway) checkExists(r *s3request.Request) error {
 	page := &metadata.GetObject{Key: r.Key, Only: &metadata.Span{}}
 	_, err := g.metadata.Ask(r.Context(), metadata.Query{Caller: r.Caller, Bucket: r.BucketRef(), GetObject: page, ForVisitor: true})

@@ -188,7 +188,7 @@ func TestAMissingPageGets404IfVisitorsCouldReadItWhateverItsTags(t *testing.T) {
 		l.ann.send("PUT /bucket?policy", policyOf(c.statements...)).is(204)
 		for _, path := range []string{"/docs/missing", "/docs/missing/", "/docs/deleted"} {
 			l.anonymous.browse("GET "+path).is(c.want, "[404.html]")
-			l.anonymous.send("GET /bucket"+path, "").is(403)
+			l.anonymous.send("GET /bucket"+path, "").is(c.want)
 		}
 	}
 

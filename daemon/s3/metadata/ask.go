@@ -120,7 +120,7 @@ func (q *Query) inBucket() bool {
 func answerInBucket(r *reader, a *access, q *Query) (Answer, error) {
 	switch {
 	case q.GetObject != nil:
-		return getObject(r, a, q.GetObject, q.ForVisitor)
+		return getObject(r, a, q.GetObject)
 	case q.ListObjects != nil:
 		return listObjects(r, a.bucket, *q.ListObjects), nil
 	case q.ListVersions != nil:
@@ -153,12 +153,12 @@ func getSecret(r *reader, accessKey string) (Answer, error) {
 
 // getObject returns a version of an object, if the caller may read it. With q.Blobs it adds the blobs
 // of as many parts as firstBlobs allows; the gateway asks for the others with GetBlobs.
-func getObject(r *reader, a *access, q *GetObject, forVisitor bool) (Answer, error) {
+func getObject(r *reader, a *access, q *GetObject) (Answer, error) {
 	o, err := r.version(a.bucket, q.Key, q.Version)
-	if o.present() == nil && forVisitor && a.mayReadAny(q.Key) {
-		return Answer{}, cmp.Or(err, noSuchKey(q.Key)) // which does not tell that there was one
-	}
 	if o.present() == nil {
+		if a.requireListed(q.Key) != nil && a.mayReadAny(q.Key, q.Version) { // this caller learns of no delete marker
+			return Answer{}, cmp.Or(err, noSuchVersion(q.Key, q.Version))
+		}
 		return Answer{}, cmp.Or(err, missingVersion(a, q.Key, q.Version, o))
 	}
 	if err := a.requireRead(q, &o.Meta); err != nil {

@@ -68,8 +68,8 @@ type Query struct {
 	OnlyListable bool
 	// WithMetadata gives each object of ListObjects or ListVersions its Meta. The page may then end before its limit.
 	WithMetadata bool
-	// ForVisitor is for the GetObject of a web site. It tells a caller who may not list that an object is missing,
-	// if the caller could read any object of that key.
+	// ForVisitor is for the GetObject of a web site. A leader of 0.5.0 needs it to tell a caller who may not list
+	// that an object is missing.
 	ForVisitor bool
 
 	KeyPage KeyPage // of ListKeys

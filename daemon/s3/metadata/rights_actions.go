@@ -226,8 +226,8 @@ func (a *access) requireListed(key string) error {
 
 // mayReadAny reports whether the caller could read an object of this key, whatever its ACL and its tags. Such a
 // caller learns from a refusal that there is none, so saying that reveals nothing.
-func (a *access) mayReadAny(key string) bool {
-	return a.Allows(policy.GetObject, rights.Attempt{Key: key, AnyStoredTags: true})
+func (a *access) mayReadAny(key string, version VersionID) bool {
+	return a.Allows(policy.GetObject, rights.Attempt{Key: key, OnVersion: version != currentVersion, AnyStoredTags: true})
 }
 
 // conceal replaces the refusal of an action on a stored object by that of requireListed, if the caller

@@ -179,14 +179,20 @@ func missingVersion(a *access, key string, id VersionID, marker *object) error {
 	switch err := a.requireListed(key); {
 	case err != nil:
 		return err
-	case marker == nil && id == currentVersion:
-		return noSuchKey(key)
 	case marker == nil:
-		return s3error.New(s3error.NoSuchVersion, "The key %.1024q has no version %q.", key, id)
+		return noSuchVersion(key, id)
 	case id == currentVersion:
 		return aboutMarker(s3error.New(s3error.NoSuchKey, "The key %.1024q was deleted.", key), marker)
 	}
 	return aboutMarker(s3error.New(s3error.MethodNotAllowed, "This version of %.1024q is a delete marker, which can only be deleted.", key), marker)
+}
+
+// noSuchVersion does not tell whether the key ever had a version.
+func noSuchVersion(key string, id VersionID) error {
+	if id == currentVersion {
+		return noSuchKey(key)
+	}
+	return s3error.New(s3error.NoSuchVersion, "The key %.1024q has no version %q.", key, id)
 }
 
 func aboutMarker(e *s3error.Error, marker *object) error {
