@@ -186,3 +186,18 @@ func TestWhatOnlyMinIODoesIsNotTakenForSomethingElse(t *testing.T) {
 	l.ann.send("DELETE /bucket/folder/a", "", purge).fails(s3error.NotImplemented, "mc rm")
 	l.ann.send("GET /bucket?versions", "").is(200, "folder/a").lacks("DeleteMarker").lacks("a.zip").lacks("a.tar")
 }
+
+func TestTheCompletionDecidesTheConditionThatAnUploadHasBegunWith(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	first, second := l.ann.beginUpload("/bucket/k", "first", "If-None-Match: *"), l.ann.beginUpload("/bucket/k", "second", "If-None-Match: *")
+	second().is(200)
+	second().is(200)
+	first().fails(s3error.PreconditionFailed)
+	unchanged := "If-Match: " + etagIn(l.ann.send("GET /bucket/k", "").is(200, "second").Header())
+	third, fourth := l.ann.beginUpload("/bucket/k", "third", unchanged), l.ann.beginUpload("/bucket/k", "fourth", unchanged)
+	third().is(200)
+	fourth().fails(s3error.PreconditionFailed)
+	l.givePolicy("bob", allow("PutObject", "bucket/*"))
+	l.bob.send("POST /bucket/k?uploads", "", unchanged).fails(s3error.AccessDenied)
+}

@@ -92,7 +92,7 @@ func operations(store metadata.Store, blobStore blobs.Store, resizer objects.Res
 		{name: "DeleteBucketLifecycle", request: "DELETE /bucket?lifecycle", handle: l.Delete, needs: policy.PutLifecycleConfiguration},
 
 		// Multipart uploads.
-		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload, obeys: slices.Concat(onPart, s3request.LockHeaders()), needs: policy.PutObject},
+		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload, obeys: onPut, needs: policy.PutObject},
 		{name: "UploadPart", request: "PUT /bucket/key?uploadId&partNumber", handle: o.PutPart, kind: web.Write, obeys: onPart, needs: policy.PutObject},
 		{name: "UploadPartCopy", request: "PUT /bucket/key?uploadId&partNumber x-amz-copy-source", handle: o.CopyPart, kind: web.Write, obeys: onPart, needs: policy.PutObject},
 		{name: "CompleteMultipartUpload", request: "POST /bucket/key?uploadId", handle: o.CompleteUpload, kind: web.Write, obeys: onWrite, needs: policy.PutObject},

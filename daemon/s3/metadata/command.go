@@ -380,9 +380,10 @@ type Deletion struct {
 
 // CreateUpload begins a multipart upload.
 type CreateUpload struct {
-	Key      string
-	Meta     Meta
-	Checksum Checksum // without Sum
+	Key       string
+	Meta      Meta
+	Checksum  Checksum  // without Sum
+	Condition Condition // the completion decides it, beside its own
 }
 
 // UploadRef names a multipart upload.

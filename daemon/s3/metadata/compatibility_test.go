@@ -29,6 +29,7 @@ var fieldsByUse = map[string]string{
 	"the limit of all backlogs":  "Command.LimitFeeds Change.InReserve",
 	"webhooks with --buckets, --exact or --overlap": "PutTarget.WithRules Target.Buckets Target.Exact Target.OverlapUntil Change.Headers",
 	"buckets like MinIO":                            "CreateBucket.LikeMinIO CreateBucket.NamedOriginsOnly DeclareBucket.LikeMinIO UpdateBucket.LikeMinIO UpdateBucket.NamedOriginsOnly",
+	"conditions in CreateMultipartUpload":           "CreateUpload.Condition",
 	"imports":                                       "Command.Import CreateBucket.Import Object.SourceID",
 	"noting a loss":                                 "Command.NoteLoss",
 	"notification rules":                            "UpdateBucket.Notifications",

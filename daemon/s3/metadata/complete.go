@@ -39,6 +39,9 @@ func completeUpload(w *writer, a *access, c *CompleteUpload) (Result, error) {
 	if err := c.Condition.check(key, versions.latest); err != nil {
 		return Result{}, err
 	}
+	if err := cmp.Or(a.requireConditionOn(key, u.Condition, versions.latest), u.Condition.check(key, versions.latest)); err != nil {
+		return Result{}, err
+	}
 	// makeRoom checks the quota, and removes the version that is overwritten. The usage counts the bytes of all
 	// parts already, so it only shrinks by the omitted ones.
 	if err := versions.makeRoom(a, Usage{Objects: 1, Uploads: -1, Bytes: o.Size - u.Bytes}); err != nil {

@@ -73,6 +73,7 @@ var laterFeatures = append(laterSettings(), []feature{
 	{"CreateBucket.LikeMinIO", 6, func(c *Command) bool { return orZero(c.CreateBucket).LikeMinIO }},
 	{"CreateBucket.NamedOriginsOnly", 6, func(c *Command) bool { return orZero(c.CreateBucket).NamedOriginsOnly }},
 	{"DeclareBucket.LikeMinIO", 6, func(c *Command) bool { return orZero(c.DeclareBucket).LikeMinIO }},
+	{"CreateUpload.Condition", 6, func(c *Command) bool { return c.CreateUpload != nil && c.CreateUpload.Condition != Condition{} }},
 }...)
 
 // Version returns the lowest protocol version that knows all of c.

@@ -17,7 +17,7 @@ func (a *access) authorizeCommand(c *Command) error {
 	case c.PutObject != nil:
 		return cmp.Or(a.requireWrite(c.PutObject.Key, &c.PutObject.Meta), a.requireCondition(c.PutObject.Key, c.PutObject.Condition))
 	case c.CreateUpload != nil:
-		return a.requireWrite(c.CreateUpload.Key, &c.CreateUpload.Meta)
+		return cmp.Or(a.requireWrite(c.CreateUpload.Key, &c.CreateUpload.Meta), a.requireCondition(c.CreateUpload.Key, c.CreateUpload.Condition))
 	case c.PutPart != nil: // its ACL and its tags were checked when the upload began
 		return a.Require(rights.Attempt{Action: policy.PutObject, Key: c.PutPart.Upload.Key, Incomplete: true})
 	case c.CompleteUpload != nil: // requireCompletion decides again, with the upload

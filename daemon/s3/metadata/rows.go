@@ -177,6 +177,8 @@ type uploadRow struct {
 	Checksum Checksum
 	Parts    int
 	Bytes    int64
+
+	Condition Condition // of CreateUpload
 }
 
 // contentOwner says for whom a content was stored. It stays when the content becomes garbage.

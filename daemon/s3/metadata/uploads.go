@@ -34,7 +34,7 @@ func createUpload(w *writer, a *access, c *CreateUpload) (Result, error) {
 		return Result{}, err
 	}
 	kind := Checksum{Algorithm: c.Checksum.Algorithm, Composite: c.Checksum.Composite && c.Checksum.Algorithm != ""}
-	return w.openUpload(a.bucket, c.Key, uploadRow{Started: w.state.Now, Owner: a.ownerOfNew(), Meta: c.Meta, Checksum: kind}), nil
+	return w.openUpload(a.bucket, c.Key, uploadRow{Started: w.state.Now, Owner: a.ownerOfNew(), Meta: c.Meta, Checksum: kind, Condition: c.Condition}), nil
 }
 
 func (w *writer) openUpload(b *bucket, key string, row uploadRow) Result {

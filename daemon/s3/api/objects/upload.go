@@ -33,14 +33,15 @@ func (h *Handlers) bucketToUpload(r *s3request.Request) (*metadata.Bucket, error
 func (h *Handlers) CreateUpload(w http.ResponseWriter, r *s3request.Request) error {
 	meta, metaErr := parseMeta(r.HTTP.Header)
 	sum, checksumErr := parseUploadChecksum(r.HTTP.Header)
-	if err := cmp.Or(metaErr, checksumErr); err != nil {
+	condition, conditionErr := parseWriteCondition(r.HTTP.Header) // minio-go does not repeat it in the completion
+	if err := cmp.Or(metaErr, checksumErr, conditionErr); err != nil {
 		return err
 	}
 	bucket, err := h.bucketToUpload(r)
 	if err != nil {
 		return err
 	}
-	result, err := h.do(r, exactBucket(bucket), metadata.Command{CreateUpload: &metadata.CreateUpload{Key: r.Key, Meta: meta, Checksum: sum}})
+	result, err := h.do(r, exactBucket(bucket), metadata.Command{CreateUpload: &metadata.CreateUpload{Key: r.Key, Meta: meta, Checksum: sum, Condition: condition}})
 	if err != nil {
 		return err
 	}
