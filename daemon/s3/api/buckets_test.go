@@ -289,3 +289,14 @@ func TestPagesOfOtherOriginsNeedARule(t *testing.T) {
 	l.ann.send("GET /bucket?cors", "").fails(s3error.NoSuchCORSConfiguration)
 	preflight(app, put).fails(s3error.AccessForbidden)
 }
+
+func TestAKeyThatMayWriteIsToldThatTheBucketIsItsOwn(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.grantBob(rights.Write)
+	l.bob.send("PUT /bucket", "", "X-Amz-Acl: private").fails(s3error.BucketAlreadyOwnedByYou)
+	l.grantBob(rights.Read)
+	l.bob.send("PUT /bucket", "").fails(s3error.BucketAlreadyExists)
+	l.ann.send("PUT /bucket?acl", "", "X-Amz-Acl: public-read-write").is(200)
+	l.bob.send("PUT /bucket", "").fails(s3error.BucketAlreadyExists, "no_check_bucket")
+}
