@@ -250,7 +250,7 @@ func (m *moving) follow() {
 	differences := []string{"in 2 copies", "That fits", "uploads that are not completed"}
 	if m.source == "MinIO" {
 		m.run(0, ". $TESTDATA/moving-users.sh")
-		differences = append(differences, "allows every origin", "--quota-bytes 1073741824B", "new ids")
+		differences = append(differences, "any origin may send signed requests", "--quota-bytes 1073741824B", "new ids")
 	}
 	testkit.Await(m, "encryption is on", func() error { return m.command("weedd s3 encryption use").Run() })
 	m.run(0, prepare)

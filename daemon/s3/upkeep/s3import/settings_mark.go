@@ -31,9 +31,17 @@ func (s *settings) markNotes(stored *admincall.ImportedBucket) []Note {
 		return nil
 	}
 	if stored != nil && !stored.LikeMinIO {
-		return []Note{UnmarkedNote(s.Name)}
+		notes := []Note{UnmarkedNote(s.Name)}
+		if s.NamedOriginsOnly {
+			notes = append(notes, Note{"CORS", "The source restricts the origins of web pages. Name yours in s3.cors_origins before you mark the bucket, or all may send signed requests."})
+		}
+		return notes
 	}
-	notes := []Note{{markTopic, "The bucket gets this mark. So it drops the leading slashes of keys, and ignores ACLs."}}
+	mark := "The bucket has this mark."
+	if stored == nil {
+		mark = "The bucket gets this mark, unless a master has 0.5.0."
+	}
+	notes := []Note{{markTopic, mark + " With it, keys lose their leading slashes, and ACLs are ignored."}}
 	switch {
 	case len(s.CORS) > 0:
 	case s.NamedOriginsOnly:
