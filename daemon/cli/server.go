@@ -33,6 +33,10 @@ user is an admin key, which also manages the other keys. In a store that began w
 another command, the root user is an ordinary key. MINIO_DEFAULT_BUCKETS creates buckets,
 and WEEDD_... variables set any key of the configuration.
 
+Web pages of any origin may send signed requests to a new store, unless
+MINIO_API_CORS_ALLOW_ORIGIN names some. WEEDD_S3_LIKE_MINIO=true gives MinIO's other
+habits to the buckets that clients create; see "weedd s3 bucket set --help".
+
 weedd cannot read MinIO's files, and does not start a store among them. "weedd s3 import"
 brings the objects over.
 

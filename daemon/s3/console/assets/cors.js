@@ -12,7 +12,7 @@ const methods = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
 
 /** @type {Setting} */
 export const cors = {
-  title: 'CORS', about: 'Which pages of other sites may call the bucket. It gives no right.',
+  title: 'CORS', about: 'Which pages of other sites may call the bucket. Rules replace the store’s default, and give no right.',
   async draw(page) {
     const stored = await readSetting(page.client, page.bucket, 'cors');
     return ruleRow(page, {
