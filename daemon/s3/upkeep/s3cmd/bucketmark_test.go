@@ -1,13 +1,16 @@
 package s3cmd_test
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 
 	"weedd/daemon/cli/clitest"
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/daemon/s3/upkeep/s3cmd"
 )
 
@@ -45,4 +48,18 @@ func TestABucketIsMarkedAsLikeMinIO(t *testing.T) {
 	says(mark, "is so already")
 	says(mark+"=false", "become public: 1000,", "add --yes")
 	says("bucket list", "like MinIO")
+}
+
+func TestADeclarationMarksOnlyANewBucket(t *testing.T) {
+	m := startMaster(t)
+	m.must("bucket add older")
+	var log strings.Builder
+	declared := []declaration.Bucket{{Name: "older", Anonymous: "none", LikeMinIO: true}, {Name: "newer", Anonymous: "none", LikeMinIO: true}}
+	declaration.NewApplier(declaration.Options{
+		Declaration: declaration.Declaration{Buckets: declared}, Metadata: m.store,
+		Note: func(context.Context, metadata.Report) {}, Log: slog.New(slog.NewTextHandler(&log, nil)),
+	}).Run(t.Context())
+	if list := m.must("bucket list"); strings.Count(list, "like MinIO") != 1 || !strings.Contains(log.String(), `--like-minio" bucket=older`) {
+		t.Errorf("%s%s", list, &log)
+	}
 }
