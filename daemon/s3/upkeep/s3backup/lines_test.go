@@ -142,7 +142,7 @@ func TestAPrivateKeyInAnAuthorityIsNeitherSavedNorRestored(t *testing.T) {
 // A field that the metadata gets must reach the backup, or be listed as one that a restore makes anew.
 func TestTheFormatKnowsEveryFieldOfTheMetadata(t *testing.T) {
 	for value, want := range map[any]int{
-		(*metadata.Item)(nil): 7, (*metadata.Key)(nil): 21, (*metadata.AccessKey)(nil): 6, (*metadata.Bucket)(nil): 25, (*s3rules.CORSRule)(nil): 6, (*metadata.Target)(nil): 22, (*metadata.NotificationRule)(nil): 8,
+		(*metadata.Item)(nil): 7, (*metadata.Key)(nil): 21, (*metadata.AccessKey)(nil): 6, (*metadata.Bucket)(nil): 27, (*s3rules.CORSRule)(nil): 6, (*metadata.Target)(nil): 22, (*metadata.NotificationRule)(nil): 8,
 		(*metadata.Object)(nil): 16, (*metadata.Meta)(nil): 5, (*metadata.Part)(nil): 7, (*metadata.Lock)(nil): 2, (*s3rules.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {
