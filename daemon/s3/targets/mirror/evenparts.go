@@ -23,6 +23,12 @@ func isUneven(parts []metadata.Part) bool {
 	return parts[last].Size > size || slices.ContainsFunc(parts[:last], func(p metadata.Part) bool { return p.Size != size })
 }
 
+// hasSmallParts reports whether S3 refuses the parts of an object as too small. Only an import brings such parts.
+func hasSmallParts(o *metadata.Object) bool {
+	isSmall := func(p metadata.Part) bool { return p.Size < metadata.MinPartSize }
+	return o.Size > 0 && slices.ContainsFunc(o.Parts[:len(o.Parts)-1], isSmall)
+}
+
 // span is a range of the source's part at an index.
 type span struct {
 	index          int

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -231,6 +232,20 @@ func TestUnevenPartsAreCutAnewAndStillChecked(t *testing.T) {
 		store.Store = flipping{l.here.blobs}
 		l.here.putParts("damaged", fullPart, fullPart+"y")
 		wantText(l.T, l.deliver()["damaged"], "not those that were written")
+	})
+}
+
+func TestImportedPartsThatAreTooSmallAreCutAnew(t *testing.T) {
+	inLab(t, func(l *lab) {
+		id := uploadID.FindStringSubmatch(l.here.send("POST", "a", "uploads", "").Body.String())[1]
+		for _, number := range []string{"1", "2"} {
+			l.here.send("PUT", "a", "partNumber="+number+"&uploadId="+url.QueryEscape(id), number)
+		}
+		l.here.do(metadata.Command{Bucket: l.target.Bucket, RestoreObject: &metadata.RestoreObject{Object: metadata.Object{Key: "a", Size: 2}, Upload: id}})
+		l.add()
+		l.here.send("PUT", "a", "tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>")
+		l.mustDeliver()
+		l.wantBytes("a")
 	})
 }
 

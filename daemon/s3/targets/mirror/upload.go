@@ -33,7 +33,7 @@ const (
 // now, store begins again.
 func (m *Mirror) store(ctx context.Context, source metadata.Answer, cost *atomic.Int64) error {
 	o := source.Object
-	cutAnew := m.habits.evenParts.Load() && isUneven(o.Parts)
+	cutAnew := m.habits.evenParts.Load() && isUneven(o.Parts) || hasSmallParts(o)
 	withETag := cutAnew || m.habits.ownETags.Load()
 	header := headerOf(o, withETag)
 	maps.DeleteFunc(header, func(name string, _ []string) bool { return m.habits.isRefused(name) })
