@@ -56,6 +56,9 @@ func answer(r *reader, q *Query) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
+	if q.GetBucket != nil && q.WithMetadata && q.Caller.Admin {
+		answer.ImportRecord, _ = get[string](r, idKey(importRecordTable, a.bucket.ID))
+	}
 	a.redact(q, &answer)
 	answer.Bucket = describeBucket(r, a.bucket, q)
 	isEmptyObject := answer.Object != nil && answer.Object.Size == 0 // it has no blobs to tell whether it counts as sealed

@@ -144,6 +144,7 @@ func deleteBucket(w *writer, b *bucket) error {
 	w.batch.Delete(rightKey(b.Owner, b.name))
 	w.batch.Delete(idKey(settingsTable, b.ID))
 	w.batch.Delete(idKey(corsTable, b.ID))
+	w.batch.Delete(idKey(importRecordTable, b.ID))
 	w.batch.Delete(textKey(bucketTable, b.name))
 	w.state.Buckets--
 	return nil

@@ -31,6 +31,7 @@ var fieldsByUse = map[string]string{
 	"buckets like MinIO":                            "CreateBucket.LikeMinIO CreateBucket.NamedOriginsOnly DeclareBucket.LikeMinIO UpdateBucket.LikeMinIO UpdateBucket.NamedOriginsOnly",
 	"conditions in CreateMultipartUpload":           "CreateUpload.Condition",
 	"imports":                                       "Command.Import CreateBucket.Import Object.SourceID",
+	"the record of an import":                       "Import.Record",
 	"noting a loss":                                 "Command.NoteLoss",
 	"notification rules":                            "UpdateBucket.Notifications",
 	"policies of keys":                              "Command.PutKeyPolicy Command.DeleteKeyPolicy Key.Policies PutKey.Policies Session.Claims",

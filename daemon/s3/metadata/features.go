@@ -74,6 +74,9 @@ var laterFeatures = append(laterSettings(), []feature{
 	{"CreateBucket.NamedOriginsOnly", 6, func(c *Command) bool { return orZero(c.CreateBucket).NamedOriginsOnly }},
 	{"DeclareBucket.LikeMinIO", 6, func(c *Command) bool { return orZero(c.DeclareBucket).LikeMinIO }},
 	{"CreateUpload.Condition", 6, func(c *Command) bool { return c.CreateUpload != nil && c.CreateUpload.Condition != Condition{} }},
+	{"Import.Record", 6, func(c *Command) bool {
+		return c.Import != nil && (c.Import.Record != "" || c.Import.Step == SaveImportRecord)
+	}},
 }...)
 
 // Version returns the lowest protocol version that knows all of c.

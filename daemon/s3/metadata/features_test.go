@@ -94,6 +94,7 @@ func TestEveryOperationHasItsRow(t *testing.T) {
 
 func TestEveryLaterFieldOfACommandIsBehindTheGate(t *testing.T) {
 	first, fourth := readFields(t, "testdata/version3.txt"), readFields(t, "testdata/version4.txt")
+	fifth := readFields(t, "testdata/version5.txt") // of the types that have grown since
 	later, unseen := allFeatures(), allFeatures()
 	var c Command
 	eachField(reflect.ValueOf(&c).Elem(), func(field string) bool {
@@ -102,6 +103,7 @@ func TestEveryLaterFieldOfACommandIsBehindTheGate(t *testing.T) {
 		i := slices.IndexFunc(later, isField)
 		switch {
 		case field == "Command.PolicyVersion": // its value is its version; see TestAPolicyWaitsUntilAllMastersKnowItsActions
+		case c.Version() == 5 && slices.Contains(fifth, field):
 		case i < 0 && c.Version() == 4 && (slices.Contains(fourth, field) || slices.Contains(first, field)): // within a field of that version
 			return true
 		case slices.Contains(first, field):
@@ -114,7 +116,7 @@ func TestEveryLaterFieldOfACommandIsBehindTheGate(t *testing.T) {
 		case c.Version() != later[i].version || c.Version() <= FirstVersion || c.Version() > cluster.ProtocolVersion:
 			t.Errorf("%s is listed as of version %d, but a command with it is taken for one of version %d: %+v", field, later[i].version, c.Version(), c)
 		}
-		return c.Version() == 4 // its type may have grown since
+		return c.Version() == 4 || field == "Command.Import" // its type may have grown since
 	})
 	for _, f := range unseen {
 		t.Errorf("laterFeatures lists %s, which no command has", f.field)

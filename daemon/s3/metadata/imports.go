@@ -24,12 +24,14 @@ type Import struct {
 
 	// Unanimous says that all masters have just confirmed the leader's history. Only a master sets it.
 	Unanimous bool
+
+	Record string // for SaveImportRecord
 }
 
 // ImportStep says what an Import does.
 type ImportStep uint8
 
-// The steps. The last two are repeated while they set Result.More.
+// The steps. FinishImport and AbortImport are repeated while they set Result.More.
 const (
 	ImportSettings    ImportStep = iota + 1
 	ImportUpload                 // opens an upload for Object, or finds the one of an earlier run
@@ -39,8 +41,12 @@ const (
 	ImportTagsAndLock            // gives a version those of Object
 	RemoveImported               // removes the version Object, if it is still there
 	FinishImport
-	AbortImport // deletes the bucket
+	AbortImport      // deletes the bucket
+	SaveImportRecord // keeps Record as long as the bucket exists; only the command that imports reads it
 )
+
+// MaxImportRecord bounds Import.Record.
+const MaxImportRecord = 64 << 10
 
 // maxSourceIDLength is S3's limit of a version id.
 const maxSourceIDLength = 1024
@@ -78,6 +84,12 @@ func importStep(w *writer, a *access, ref BucketRef, c *Import) (Result, error) 
 		return finishImport(w, b), nil
 	case AbortImport:
 		return abortImport(w, b, c)
+	case SaveImportRecord:
+		if len(c.Record) > MaxImportRecord {
+			return Result{}, invalid("The record of an import may have at most %d bytes.", MaxImportRecord)
+		}
+		put(w, idKey(importRecordTable, b.ID), c.Record)
+		return Result{}, nil
 	}
 	return Result{}, invalid("The step %d of an import is unknown.", c.Step)
 }
@@ -294,4 +306,13 @@ func discardSomeUploads(w *writer, b *bucket) {
 	for _, u := range page {
 		discardUpload(w, b, u)
 	}
+}
+
+// For returns the checksum that clients get for an object with so many parts. Imports of 0.5.0 have stored a composite one for
+// objects without parts. Clients would take it for that of the bytes, and refuse them, so they get none.
+func (c Checksum) For(partCount int) Checksum {
+	if c.Composite && partCount == 0 {
+		return Checksum{}
+	}
+	return c
 }

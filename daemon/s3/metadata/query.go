@@ -67,6 +67,7 @@ type Query struct {
 	// the caller's key and allows that.
 	OnlyListable bool
 	// WithMetadata gives each object of ListObjects or ListVersions its Meta. The page may then end before its limit.
+	// An admin's GetBucket gets Answer.ImportRecord with it.
 	WithMetadata bool
 	// ForVisitor is for the GetObject of a web site. A leader of 0.5.0 needs it to tell a caller who may not list
 	// that an object is missing.
@@ -124,6 +125,8 @@ type Answer struct {
 	LastUses map[string]LastUse // of LastUse and KeyPage.WithUses, by access key
 
 	MayNotCreate bool // of ListBuckets with WithFolders: neither its key nor a policy of that lets the caller create any bucket
+
+	ImportRecord string // of GetBucket with WithMetadata
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.

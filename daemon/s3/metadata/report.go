@@ -64,7 +64,7 @@ func reportImport(c *Command) Report {
 		return Report{Operation: "AbortImport", Event: fmt.Sprintf("The import of bucket %q was aborted, which removes the bucket", c.Bucket.Name)}
 	case RemoveImported, ImportTagsAndLock:
 		return Report{Operation: "ImportEndsLock", Object: step.Object.Key, Version: step.Object.Version, isRoutine: !step.Unanimous}
-	case ImportUpload, ImportPart, DropImportUpload, ImportVersion:
+	case ImportUpload, ImportPart, DropImportUpload, ImportVersion, SaveImportRecord:
 		return Report{isRoutine: true}
 	}
 	return Report{}

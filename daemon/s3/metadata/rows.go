@@ -54,6 +54,8 @@ const (
 	changeTable       = 'w' // target id, sequencer: Change
 	notificationTable = 'N' // bucket id: []NotificationRule
 	reserveTable      = 'R' // target id, name of a bucket: the bytes of its changes that are InReserve
+
+	importRecordTable = 'M' // bucket id: Import.Record
 )
 
 // state is the one row that describes the whole store. Each entry writes it.
@@ -353,7 +355,7 @@ func requestKey(after uint64, id RequestID) []byte {
 // validKeyLength reports whether a row's key is long enough for the functions that parse it.
 func validKeyLength(key []byte) bool {
 	switch key[0] {
-	case contentTable, runTable, settingsTable, corsTable, policyTable, policyTextTable, notificationTable:
+	case contentTable, runTable, settingsTable, corsTable, policyTable, policyTextTable, notificationTable, importRecordTable:
 		return len(key) == 1+8 // table, id
 	case blobTable:
 		return len(key) == 1+4+8 // table, volume, file key

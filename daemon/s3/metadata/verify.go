@@ -134,6 +134,9 @@ func (v *verifier) targetsOf(b *bucket) {
 // importOf checks that the mark of an import is in a state that commands can reach.
 func (v *verifier) importOf(b *bucket) {
 	m := b.Import
+	if _, found := get[string](v.reader, idKey(importRecordTable, b.ID)); found {
+		v.reach(idKey(importRecordTable, b.ID))
+	}
 	v.expect(ImportMark{Source: m.Source, AddsOnly: m.AddsOnly}.checkNew() == nil && (m.Source != "" || m.Finished.IsZero()), "the import of bucket %q has no valid source", b.name)
 	v.expect(!m.Aborting || m.IsOpen() && !m.AddsOnly, "the import of bucket %q is being aborted, but may delete nothing", b.name)
 	v.expect(!m.IsOpen() || b.Replica == ReplicaRole{} && len(v.copiesOf(b)) == 0, "bucket %q is being imported, but is or has a copy", b.name)

@@ -24,7 +24,7 @@ import (
 const adminPath = "/cluster/s3/"
 
 // unauditedRoutes change no key, bucket, object or target, and give out no secret.
-var unauditedRoutes = []string{"list", "explain", "explain-token", "lifecycle", "replica/conflicts", "backup/read", "backup/verify", "backup/compact"}
+var unauditedRoutes = []string{"list", "explain", "explain-token", "lifecycle", "replica/conflicts", "backup/read", "backup/verify", "backup/download", "backup/compact"}
 
 // auditedChange is a use of a route, with the operation that the audit log must get for it.
 type auditedChange struct {

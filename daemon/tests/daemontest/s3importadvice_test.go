@@ -101,6 +101,11 @@ func TestAnImportIsNotFinishedAgainstItsOwnCopy(t *testing.T) {
 		if err := out.Want(1, "leads to this weedd", "no bucket was finished"); err != nil {
 			t.Error(err)
 		}
+		m.imports(0, "logs --finish --yes")
+		out = daemontest.Command(t.Context(), cli.Env{Dial: dial}, strings.Fields(m.line("logs --compare"))...)
+		if err := out.Want(1, "now leads to this weedd"); err != nil {
+			t.Error(err)
+		}
 	})
 }
 

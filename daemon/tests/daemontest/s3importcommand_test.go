@@ -150,6 +150,10 @@ func TestAnImportLeavesOtherBucketsAloneAndCanBeUndone(t *testing.T) {
 			t.Error("settings that have not changed are put again")
 		}
 		end(true, 0, "A denial names old")
+		m.wantStatus("GET", "/logs/today", http.StatusNotFound) // the rule has emptied the source's bucket
+		m.old.s3("PUT", "/logs/today", "a line")
+		m.old.s3("PUT", "/logs/tomorrow", "another")
+		m.imports(0, "logs")
 
 		m.old.node().Kill()
 		m.credentials = "/none"

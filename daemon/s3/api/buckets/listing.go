@@ -76,7 +76,7 @@ func (l *listing) writeKeyAndTime(d *s3request.Document, o *metadata.Object) *s3
 // writeObject describes an object in the open element.
 func (l *listing) writeObject(d *s3request.Document, o *metadata.Object, withOwner bool) {
 	l.writeKeyAndTime(d, o).ETag(o.ETag)
-	if o.Checksum.Algorithm != "" {
+	if o.Checksum.For(o.PartCount).Algorithm != "" {
 		kind := "FULL_OBJECT"
 		if o.Checksum.Composite {
 			kind = "COMPOSITE"

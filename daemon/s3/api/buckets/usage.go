@@ -3,6 +3,7 @@ package buckets
 import (
 	"net/http"
 	"strconv"
+	"time"
 
 	"weedd/daemon/s3/metadata"
 )
@@ -21,6 +22,8 @@ func setUsageHeaders(h http.Header, b *metadata.Bucket) {
 	}
 	if b.Import.IsOpen() {
 		h.Set("X-Weedd-Importing", "true")
+	} else if b.Import.Source != "" {
+		h.Set("X-Weedd-Imported", b.Import.Finished.UTC().Format(time.RFC3339Nano))
 	}
 	if by := b.PublicBy(); by != "" {
 		h.Set("X-Weedd-Public-By", by)

@@ -75,7 +75,7 @@ func (a attributesRequest) document(object *metadata.Object) *s3request.Document
 	if a.wanted["ETag"] {
 		d.Text("ETag", object.ETag) // without quotes, only here
 	}
-	if a.wanted["Checksum"] && len(object.Checksum.Sum) > 0 {
+	if a.wanted["Checksum"] && len(object.Checksum.For(object.PartCount).Sum) > 0 {
 		addChecksum(d.Open("Checksum"), object.Checksum, 0) // without its number of parts, only here
 		d.Text("ChecksumType", checksumType(object.Checksum)).Close()
 	}

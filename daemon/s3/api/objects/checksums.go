@@ -100,5 +100,6 @@ func addChecksum(d *s3request.Document, c metadata.Checksum, parts int) *s3reque
 
 // addObjectChecksum adds the checksum of an object, with its type.
 func addObjectChecksum(d *s3request.Document, object *metadata.Object) *s3request.Document {
-	return addChecksum(d, object.Checksum, object.PartCount).Optional("ChecksumType", checksumType(object.Checksum))
+	sum := object.Checksum.For(object.PartCount)
+	return addChecksum(d, sum, object.PartCount).Optional("ChecksumType", checksumType(sum))
 }

@@ -30,16 +30,17 @@ const Path = "/cluster/s3/backup"
 
 // Calls is a master's side of each call, by its name.
 var Calls = map[string]Func{
-	"query":   withMessage((*Master).query),
-	"command": withMessage((*Master).command),
-	"content": withMessage((*Master).restoreContent),
-	"verify":  withMessage((*Master).verify),
-	"vacate":  withMessage((*Master).vacate),
-	"read":    withMessage((*Master).readBlobs),
-	"copy":    withMessage((*Master).copyBlobs),
-	"reseal":  withMessage((*Master).reseal),
-	"compact": (*Master).compact,
-	"import":  withMessage((*Master).importStep),
+	"query":    withMessage((*Master).query),
+	"command":  withMessage((*Master).command),
+	"content":  withMessage((*Master).restoreContent),
+	"verify":   withMessage((*Master).verify),
+	"vacate":   withMessage((*Master).vacate),
+	"read":     withMessage((*Master).readBlobs),
+	"copy":     withMessage((*Master).copyBlobs),
+	"reseal":   withMessage((*Master).reseal),
+	"compact":  (*Master).compact,
+	"import":   withMessage((*Master).importStep),
+	"download": withMessage((*Master).download),
 }
 
 // Call is one call, in the form in which it is sent.
@@ -152,8 +153,9 @@ func (m *Master) Routes(h bulkhttp.Handler, more map[string]Func) (routes []web.
 type reply struct {
 	Message []byte         `json:"message,omitempty"`
 	Refusal *s3error.Error `json:"refusal,omitempty"`
-	MD5     []byte         `json:"md5,omitempty"`   // of the bytes that a step of an import has brought
-	Bytes   *int64         `json:"bytes,omitempty"` // that Reseal has encrypted
+	MD5     []byte         `json:"md5,omitempty"`    // of the bytes that a step of an import has brought
+	Bytes   *int64         `json:"bytes,omitempty"`  // that Reseal has encrypted
+	Header  http.Header    `json:"header,omitempty"` // of a download
 	// Unreadable says why a salvage could not read a blob. That does not fail the call, since another master would do no better.
 	Unreadable string     `json:"unreadable,omitempty"`
 	MissingKey seal.KeyID `json:"missing_key,omitzero"` // if that is the cause

@@ -5,11 +5,13 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/binary"
+	"errors"
 	"io"
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
+	"weedd/volume"
 )
 
 // ImportedBucket is a bucket that an import writes to, as it was when it was opened; see metadata.ImportMark. Its methods never reach
@@ -54,6 +56,24 @@ func (b *ImportedBucket) ref() metadata.BucketRef { return metadata.BucketRef{Na
 func (b *ImportedBucket) Configure(ctx context.Context, settings metadata.UpdateBucket) error {
 	_, err := b.do(ctx, metadata.Import{Step: metadata.ImportSettings, Settings: settings})
 	return err
+}
+
+// ErrOlderMaster means that a master's release keeps no record of an import.
+var ErrOlderMaster = errors.New("a master is too old to keep the record of an import")
+
+// SaveRecord replaces what ImportRecord returns.
+func (b *ImportedBucket) SaveRecord(ctx context.Context, record string) error {
+	_, err := b.do(ctx, metadata.Import{Step: metadata.SaveImportRecord, Record: record})
+	if errors.Is(err, volume.ErrBadRequest) || s3error.CodeOf(err) == s3error.NotImplemented { // from that master, or from a newer one
+		return ErrOlderMaster
+	}
+	return err
+}
+
+// ImportRecord returns what the import of a bucket has saved last, or "".
+func (client Client) ImportRecord(ctx context.Context, name string) (string, error) {
+	answer, err := client.Ask(ctx, metadata.Query{Bucket: metadata.BucketRef{Name: name}, GetBucket: new(policy.GetBucketACL), WithMetadata: true})
+	return answer.ImportRecord, err
 }
 
 // List returns a page of the versions and delete markers with their Meta, by key, the newest first. after is the last of the
@@ -175,6 +195,9 @@ func (u *ImportedUpload) WritePart(ctx context.Context, number int, size int64, 
 	_, sum, err = u.bucket.send(ctx, step, body, size)
 	return sum, err
 }
+
+// SetChecksum replaces the checksum that Complete gives the version.
+func (u *ImportedUpload) SetChecksum(c metadata.Checksum) { u.version.Checksum = c }
 
 // Complete makes the version of all stored parts, which must add up to its size.
 func (u *ImportedUpload) Complete(ctx context.Context) error {

@@ -3,8 +3,10 @@ package admincall
 import (
 	"context"
 	"crypto/md5"
+	"errors"
 	"io"
 
+	"weedd/cluster"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/s3/metadata"
@@ -29,6 +31,9 @@ func (m *Master) importStep(ctx context.Context, c metadata.Command, in io.Reade
 	}
 	if err == nil {
 		result, err = m.doImport(ctx, c)
+	}
+	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); tooOld && step.Step == metadata.SaveImportRecord {
+		err = s3error.New(s3error.NotImplemented, "The record of an import %v.", err) // so that the import does not wait
 	}
 	r, err := replyWith(result, err)
 	r.MD5 = step.Content.MD5[:]

@@ -145,7 +145,9 @@ func (m *Master) compare(ctx context.Context, old *metadata.ReferencedContent, w
 		}
 	}
 	content.MD5 = [md5.Size]byte(md5Sum.Sum(nil))
-	if chosenSum != nil {
+	if old.Part.Checksum.Composite { // no bytes have it; see metadata.Checksum.For
+		content.Checksum = old.Part.Checksum
+	} else if chosenSum != nil {
 		content.Checksum = metadata.Checksum{Algorithm: old.Part.Checksum.Algorithm, Sum: chosenSum.Sum(nil)}
 	}
 	return content, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,28 +14,33 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/targets/s3client"
+	"weedd/daemon/s3/upkeep/s3import"
 )
 
 const importHelp = `Copy all buckets of MinIO or another S3, or only those that you name: their settings, and
 every version and delete marker with its time, ETag, user metadata, tags and lock. All bytes
-are verified. The source is only read, and its applications may go on using it. With --iam,
+are verified. The source is only read, and its applications may go on using it. With --users,
 MinIO's users come too, with their secrets and policies.
 
   1. --dry-run says how much there is, whether it fits, and what will not come.
   2. Without a flag, the command copies. You can interrupt and repeat it. --follow repeats
      it until you press Ctrl-C. Clients can read the new buckets, but not change them.
   3. Stop the applications that write, and run it with --finish. That makes a last pass,
-     shows the locks and what lifecycle rules would delete, and asks. Then the buckets take
-     writes, and no import can ever change them again.
+     checks it by other means, shows the locks and what lifecycle rules would delete, and
+     asks. Then the buckets take writes, and no import can ever change them again.
 
-Until then, --abort deletes the new buckets, with their locked versions. A bucket that weedd
-already has is left alone. The report goes to standard output, and progress to standard error.
+--compare makes those checks at any time, and changes nothing. After the finish it tells
+whether something still writes to the source.
+
+Until the finish, --abort deletes the new buckets, with their locked versions. A bucket that
+weedd already has is left alone. The report goes to standard output, and progress to
+standard error.
 
 Run this command on a master's host, or on a host listed in access.admin.
 
 Exit codes: 0 on success; 1 if a bucket, a version or a user could not come, if it does not
-fit, or if the source still changes at --finish; 2 if no master could answer or the command
-line is wrong.`
+fit, if a check differs or is cut short, or if the source still changes at --finish; 2 if no
+master could answer or the command line is wrong.`
 
 // maxParallel bounds --parallel, since each transfer has buffers here and at a master.
 const maxParallel = 256
@@ -42,9 +48,9 @@ const maxParallel = 256
 type importOptions struct {
 	common
 	userOptions
-	credentials, ca, region       string
+	credentials, ca, region, keys string
 	dryRun, follow, finish, abort bool
-	asIs, yes, list               bool
+	compare, asIs, yes, list      bool
 	parallel                      int
 }
 
@@ -55,8 +61,8 @@ func newImportCommand() *cobra.Command {
 		Short: "Copy buckets from MinIO or another S3, with versions, locks and users",
 		Long:  importHelp,
 		Example: `  weedd s3 import https://minio.example.org:9000 --credentials old.ini --dry-run
-  weedd s3 import https://minio.example.org:9000 --credentials old.ini --iam iam.zip --follow
-  weedd s3 import https://minio.example.org:9000 --credentials old.ini --iam iam.zip --finish >report.txt
+  weedd s3 import https://minio.example.org:9000 --credentials old.ini --users --follow
+  weedd s3 import https://minio.example.org:9000 --credentials old.ini --users --finish >report.txt
 
   # only two buckets, and then undo one:
   weedd s3 import http://garage.example.org:3900 photos logs --credentials old.ini
@@ -75,6 +81,8 @@ func newImportCommand() *cobra.Command {
 	f.StringVar(&o.credentials, "credentials", "", "`file` like ~/.aws/credentials, with an access key that may read all at the source (default: as for aws)")
 	f.StringVar(&o.ca, "ca", "", "PEM `file` with the CA certificates that verify the source (default: AWS_CA_BUNDLE, or the host's)")
 	f.StringVar(&o.region, "region", "", "`region` of the source (default: as for aws, or the one that the source names)")
+	f.StringVar(&o.keys, "keys", "", "`file` with a line BUCKET/KEY for each object that the source does not list")
+	f.BoolVar(&o.compare, "compare", false, "change nothing, and check that weedd has all that the source has, also after the finish")
 	f.BoolVar(&o.dryRun, "dry-run", false, "change nothing, and report what would happen")
 	f.BoolVar(&o.follow, "follow", false, "keep copying what changes, until Ctrl-C")
 	f.BoolVar(&o.finish, "finish", false, "make the last pass, and open the buckets for writes")
@@ -88,9 +96,9 @@ func newImportCommand() *cobra.Command {
 
 // prepare checks the command line, and reads its files. It sends no request.
 func (o *importOptions) prepare(cmd *cobra.Command, address string, buckets []string) (*importRun, error) {
-	switch modes := command.CountIf([]bool{o.dryRun, o.follow, o.finish, o.abort}, func(set bool) bool { return set }); {
+	switch modes := command.CountIf([]bool{o.dryRun, o.follow, o.compare, o.finish, o.abort}, func(set bool) bool { return set }); {
 	case modes > 1:
-		return nil, errors.New("give only one of --dry-run, --follow, --finish and --abort")
+		return nil, errors.New("give only one of --dry-run, --follow, --compare, --finish and --abort")
 	case o.asIs && !o.finish:
 		return nil, errors.New("--as-is needs --finish")
 	case o.parallel < 1 || o.parallel > maxParallel:
@@ -102,6 +110,7 @@ func (o *importOptions) prepare(cmd *cobra.Command, address string, buckets []st
 	}
 	r := &importRun{importOptions: o, cmd: cmd, meter: command.NewMeter(cmd.ErrOrStderr(), "copying")}
 	r.Server.Endpoint, r.Parallel = endpoint, o.parallel
+	r.CommandLine = func(words ...string) string { return o.cluster.CommandLine(cmd, words...) }
 	for _, name := range buckets {
 		r.Names = append(r.Names, strings.TrimSuffix(strings.TrimPrefix(name, "s3://"), "/"))
 	}
@@ -111,8 +120,36 @@ func (o *importOptions) prepare(cmd *cobra.Command, address string, buckets []st
 	if err := r.prepareUsers(); err != nil {
 		return nil, err
 	}
+	if cmd.Flags().Changed("keys") {
+		if r.Keys, err = readNamedKeys(o.keys); err != nil {
+			return nil, fmt.Errorf("--keys: %w", err)
+		}
+	}
+	r.RegionFrom = o.regionFrom(command.EnvOf(cmd.Context()))
 	r.Server, err = o.serverOptions(command.EnvOf(cmd.Context()), endpoint)
 	return r, err
+}
+
+func readNamedKeys(path string) (map[string][]string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return s3import.ReadKeys(file)
+}
+
+// regionFrom returns what names the source's region, if anything does.
+func (o *importOptions) regionFrom(env command.Env) string {
+	if o.region != "" {
+		return "--region"
+	}
+	for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION"} {
+		if env.Getenv(name) != "" {
+			return "the variable " + name
+		}
+	}
+	return "the profile of the credentials"
 }
 
 // parseSource returns the one spelling of an address by which a bucket remembers its source. No error quotes the

@@ -1,6 +1,7 @@
 package s3cmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/s3import"
 	"weedd/volume"
 )
@@ -16,6 +18,7 @@ import (
 type importReport struct {
 	Source  string             `json:"source"`
 	DryRun  bool               `json:"dry_run"`
+	Compare bool               `json:"compare,omitempty"`
 	Began   time.Time          `json:"began"`
 	Ended   time.Time          `json:"ended"`
 	Buckets []*s3import.Bucket `json:"buckets"`
@@ -35,12 +38,7 @@ func (r *importReport) failure() error {
 		if b.Error != "" {
 			failed++
 		}
-		left += b.Left
-		for _, f := range b.Findings {
-			if f.Kind == s3import.Failed {
-				left += f.Count
-			}
-		}
+		left += leftOut(b)
 	}
 	switch {
 	case failed > 0:
@@ -50,8 +48,10 @@ func (r *importReport) failure() error {
 	case r.Room != nil && !r.Room.Fits:
 		return errors.New("the cluster has too little room; add disks or hosts, or import fewer buckets")
 	}
-	return r.userFailure()
+	return cmp.Or(r.userFailure(), r.failedChecks())
 }
+
+func leftOut(b *s3import.Bucket) int64 { return b.Left + b.Count(s3import.Failed) }
 
 // failedChecks returns an error if a check differs, or was cut short.
 func (r *importReport) failedChecks() error {
@@ -66,6 +66,8 @@ func (r *importReport) text() string {
 	title, copied := "Import", "COPIED\tREMOVED"
 	if r.DryRun {
 		title, copied = "Dry run of an import", "TO COPY\tTO REMOVE"
+	} else if r.Compare {
+		title, copied = "Comparison of an import", "TO COPY\tTO REMOVE"
 	}
 	fmt.Fprintf(&b, "%s from %s, %s to %s\n\n", title, r.Source, r.Began.Format(time.RFC3339), r.Ended.Format(time.RFC3339))
 	table := command.NewTable(&b)
@@ -73,7 +75,7 @@ func (r *importReport) text() string {
 	var details []string
 	for _, k := range r.Buckets {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\t%d (%s)\t%d\t%d\t%s\n", command.EscapeLine(k.Name), k.State, k.Versions, k.Markers, command.FormatBytes(k.Bytes),
-			k.Copied, command.FormatBytes(k.CopiedBytes), k.Removed, k.Left, command.OrDash(strings.Join(k.Settings, ", ")))
+			k.Copied, command.FormatBytes(k.CopiedBytes), k.Removed, leftOut(k), command.OrDash(strings.Join(k.Settings, ", ")))
 		details = append(details, detailsOf(k)...)
 	}
 	table.Flush()
@@ -112,9 +114,13 @@ func detailsOf(b *s3import.Bucket) (lines []string) {
 	if !b.Finished.IsZero() {
 		add("finished at %s", b.Finished.Format(time.RFC3339))
 	}
-	if !b.RetainedUntil.IsZero() {
-		add("the longest retention lasts until %s, in the mode %s", b.RetainedUntil.Format(time.RFC3339), b.RetentionMode)
+	addRetentions := func(mode metadata.LockMode, r s3import.Retentions) {
+		if r.Versions > 0 {
+			add("the longest retention lasts until %s, in the mode %s (%s)", r.Until.Format(time.RFC3339), mode, volume.Count(r.Versions, "version"))
+		}
 	}
+	addRetentions(metadata.Compliance, b.Compliance)
+	addRetentions(metadata.Governance, b.Governance)
 	if b.LegalHolds > 0 {
 		add("%s", volume.Count(b.LegalHolds, "legal hold"))
 	}
@@ -132,7 +138,7 @@ func detailsOf(b *s3import.Bucket) (lines []string) {
 			lines = append(lines, "    "+describeFinding(b.Name, example))
 		}
 		if unlisted := f.Count - int64(len(f.Examples)); unlisted > 0 {
-			lines = append(lines, fmt.Sprintf("    and %d more; --list prints all", unlisted))
+			lines = append(lines, fmt.Sprintf("    and %d more; --list prints each when it is found", unlisted))
 		}
 	}
 	return lines

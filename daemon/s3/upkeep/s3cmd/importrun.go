@@ -33,14 +33,15 @@ type importRun struct {
 	meter  *command.Meter
 	report importReport
 
-	rounds int // that --follow has completed
+	bucketChecks []s3import.Check
+	rounds       int // that --follow has completed
 }
 
 // run does the work, and prints the report, also of work that has failed.
 func (r *importRun) run(c *admin.Cluster) error {
 	ctx := r.cmd.Context()
 	r.admin, r.Store = c, c.S3()
-	r.report = importReport{Source: r.Server.Endpoint, DryRun: r.dryRun, Began: time.Now().UTC().Truncate(time.Second)}
+	r.report = importReport{Source: r.Server.Endpoint, DryRun: r.dryRun, Compare: r.compare, Began: time.Now().UTC().Truncate(time.Second)}
 	if r.list {
 		r.Found = func(bucket string, f s3import.Finding) {
 			r.meter.Noticef("%s: %s", f.Kind, describeFinding(bucket, f))
@@ -56,6 +57,16 @@ func (r *importRun) run(c *admin.Cluster) error {
 	if len(r.Buckets) == 0 && (r.abort || r.asIs) {
 		return fmt.Errorf("no bucket is being imported from %s; weedd status shows the unfinished imports", r.Server.Endpoint)
 	}
+	for name := range r.Keys {
+		if len(r.Names) == 0 && !slices.ContainsFunc(r.Buckets, func(b *s3import.Bucket) bool { return b.Name == name }) {
+			return command.UsageError("--keys: the source has no bucket %s; each line must have the form BUCKET/KEY", name)
+		}
+	}
+	if r.finish {
+		if err := r.Recall(ctx); err != nil {
+			return err
+		}
+	}
 	hasWork := len(r.Pending()) > 0 || r.bringsUsers()
 	err := r.work(ctx)
 	switch {
@@ -63,7 +74,7 @@ func (r *importRun) run(c *admin.Cluster) error {
 		err = nil
 	case ctx.Err() != nil && err != nil:
 		err = errors.New("interrupted; the same command goes on with it")
-	case err == nil && !hasWork && !r.finish && len(r.Buckets) > 0:
+	case err == nil && !hasWork && !r.finish && !r.compare && len(r.Buckets) > 0:
 		err = errors.New("nothing was done, because an import changes neither a finished bucket, nor one that it has not created")
 	}
 	if command.ExitCode(err) == command.ExitUsage { // the operator has seen the report already, and has declined
@@ -79,11 +90,18 @@ func (r *importRun) run(c *admin.Cluster) error {
 
 func (r *importRun) work(ctx context.Context) error {
 	switch {
+	case r.compare:
+		return r.check(ctx, r.Compare)
 	case len(r.Pending()) == 0:
+		if r.finish { // a repetition must not turn the exit code into 0
+			r.report.Checks = r.EarlierChecks(s3import.Finished)
+		}
 		return r.addUsers(ctx)
 	case r.abort:
 		return r.abortAll(ctx)
 	case r.asIs:
+		unasked := s3import.Check{Name: "comparison with the source", Outcome: s3import.NotRun, Detail: "--as-is does not ask the source"}
+		r.report.Checks = append(r.EarlierChecks(s3import.Importing), unasked)
 		return r.askAndFinish(ctx)
 	}
 	// The last pass is to be short, so it does without a survey if it can.
@@ -109,11 +127,32 @@ func (r *importRun) work(ctx context.Context) error {
 	if err := r.withProgress("last pass", func() error { return r.Settle(ctx) }); err != nil {
 		return fmt.Errorf("no bucket was finished: %w", err)
 	}
-	r.report.Checks = r.checkUsers(ctx)
-	if err := r.report.failedChecks(); err != nil {
+	if err := r.check(ctx, r.Prove); err != nil {
 		return fmt.Errorf("no bucket was finished: %w", err)
 	}
 	return r.askAndFinish(ctx)
+}
+
+// check makes the checks of the buckets, and those of the users. It fails if one rules out the finish.
+func (r *importRun) check(ctx context.Context, ofBuckets func(context.Context) ([]s3import.Check, error)) error {
+	err := r.withProgress("checking", func() (err error) {
+		r.bucketChecks, err = ofBuckets(ctx)
+		return err
+	})
+	r.report.Checks = r.bucketChecks
+	if err != nil {
+		return err
+	}
+	return r.addUserChecks(ctx)
+}
+
+// addUserChecks checks the users anew. It fails if any check of the report rules out the finish.
+func (r *importRun) addUserChecks(ctx context.Context) error {
+	r.report.Checks = slices.Concat(r.bucketChecks, r.checkUsers(ctx))
+	if slices.ContainsFunc(r.report.Checks, s3import.Check.RefusesFinish) {
+		return r.report.failedChecks()
+	}
+	return ctx.Err()
 }
 
 // survey counts what there is to copy. Unless it is a dry run, it says what does not come, and asks if there is no room.
@@ -188,7 +227,7 @@ func (r *importRun) keepFollowing(ctx context.Context) error {
 		}
 		err := r.Select(ctx)
 		if err == nil {
-			err = r.copy(ctx)
+			err = errors.Join(r.addUsers(ctx), r.copy(ctx))
 		}
 		if err != nil && ctx.Err() == nil {
 			r.meter.Noticef("%v; trying again in %v", err, followPause)
@@ -208,13 +247,19 @@ func (r *importRun) askAndFinish(ctx context.Context) error {
 		action := "finish " + volume.Count(len(r.Pending()), "bucket") + " for good"
 		if r.asIs {
 			action += ", without what has not been copied yet"
+		} else if r.report.failedChecks() != nil {
+			action += ", although MinIO has counted more than has come"
 		}
 		if command.Consent(r.cmd, false, action) != nil {
 			return command.UsageError("no bucket was finished; to %s, answer yes at a terminal, or add --yes", action)
 		}
 	}
 	if !r.yes && !r.asIs { // the source may have changed while the operator thought about the answer
-		if err := r.withProgress("last look", func() error { return r.Recheck(ctx) }); err != nil {
+		err := r.withProgress("last look", func() error { return r.Recheck(ctx) })
+		if err == nil {
+			err = r.addUserChecks(ctx)
+		}
+		if err != nil {
 			return fmt.Errorf("no bucket was finished: %w", err)
 		}
 	}
@@ -264,7 +309,7 @@ func (r *importRun) updateReport() {
 	if r.abort || r.asIs {
 		return
 	}
-	if !r.finish {
+	if !r.finish && !r.compare {
 		r.report.LastPassSeconds = int64(r.LastPass().Seconds())
 	}
 	r.report.Notes = append(r.Notes(), r.userNotes()...)
@@ -276,7 +321,7 @@ func (r *importRun) nextStep() string {
 		return ""
 	}
 	words := slices.Concat([]string{"s3", "import", r.Server.Endpoint}, r.Names)
-	for _, flag := range []string{"credentials", "ca", "region"} {
+	for _, flag := range []string{"credentials", "ca", "region", "keys"} {
 		if r.cmd.Flags().Changed(flag) {
 			words = append(words, "--"+flag, r.cmd.Flag(flag).Value.String())
 		}
@@ -286,6 +331,6 @@ func (r *importRun) nextStep() string {
 		return fmt.Sprintf("\nThis dry run has changed nothing. At the end, writers will have to pause for about %v. This copies while they go on:\n  %s\n",
 			r.LastPass(), r.cluster.CommandLine(r.cmd, append(words, "--follow")...))
 	}
-	return fmt.Sprintf("\nThe buckets take no writes yet. Stop the applications that write to the source, and finish. That will take about %v:\n  %s\n",
+	return fmt.Sprintf("\nThe buckets take no writes yet. --compare checks them now. Then stop the applications that write to the source, and finish. That will take about %v:\n  %s\n",
 		r.LastPass(), r.cluster.CommandLine(r.cmd, append(words, "--finish")...))
 }

@@ -37,19 +37,26 @@ type Bucket struct {
 	Counts
 	Findings []Findings `json:"findings,omitempty"`
 
-	// These are known after a thorough pass.
-	RetainedUntil time.Time         `json:"retained_until,omitzero"`
-	RetentionMode metadata.LockMode `json:"retention_mode,omitempty"`
-	LegalHolds    int64             `json:"legal_holds,omitempty"`
+	Locks // known after a thorough pass, and after Import.Preview
 
 	Expiring lifecycle.Totals `json:"expiring,omitempty"` // what its rules delete once it is finished; see Import.Preview
 
-	created    time.Time                 // at the source; may be zero
-	stored     *admincall.ImportedBucket // nil until it is opened
-	applied    *metadata.Bucket          // the settings that this run has last given it; may be nil
-	done       Counts                    // the sums of all passes
-	lastPass   time.Duration
-	isMeasured bool // lastPass is known
+	created           time.Time                 // at the source; may be zero
+	stored            *admincall.ImportedBucket // nil until it is opened
+	applied           *metadata.Bucket          // the settings that this run has last given it; may be nil
+	done              Counts                    // the sums of all passes
+	lastPass          time.Duration
+	isMeasured        bool      // lastPass is known
+	hasLocks          bool      // Locks is known
+	finishedElsewhere time.Time // if it was imported from another address
+	isForeign         bool      // weedd's bucket has no mark of an import
+
+	// These are about its record.
+	isRecalled  bool
+	needsRecord bool // it is empty or was restored, so a missing record does not only mean that 0.5.0 has copied it
+	saved       string
+	isWhole     bool
+	problems    []Check
 }
 
 // newBucket decides the state by what weedd has under the name, which may be nil.
@@ -60,15 +67,17 @@ func newBucket(name string, created time.Time, stored *metadata.Bucket, source s
 		b.leaveAlone(reason(err))
 	case stored == nil:
 	case stored.Import.Source == "":
+		b.isForeign = true
 		b.leaveAlone(fmt.Sprintf("weedd has a bucket of this name, and an import writes only to those that it has created; if it is empty, remove it: weedd s3 bucket remove %s", name))
 	case stored.Import.Source != source:
+		b.finishedElsewhere = stored.Import.Finished
 		b.leaveAlone("weedd's bucket of this name is from another source, " + stored.Import.Source)
 	default:
 		u := stored.Usage
 		b.State, b.Finished = Finished, stored.Import.Finished
 		b.Counts = Counts{Versions: u.Objects + u.OldVersions, Markers: u.DeleteMarkers, Bytes: u.Bytes}
 		if stored.Import.IsOpen() {
-			b.State = Importing
+			b.State, b.needsRecord = Importing, stored.Import.AddsOnly || b.Versions+b.Markers == 0
 		}
 	}
 	return b
@@ -83,32 +92,50 @@ func (b *Bucket) record(r Result, round Round, isWhole bool) {
 	}
 	if isWhole {
 		b.Counts = r.Counts
-		// --finish makes a quick pass before the thorough one, and another after the operator's answer. Both only list.
-		b.lastPass, b.isMeasured = r.LastPass+2*r.Listing, round != Survey
+		// --finish makes a quick pass before the thorough one, and another after the operator's answer. Both only list,
+		// and so do its checks.
+		b.lastPass, b.isMeasured = r.LastPass+4*r.Listing, round != Survey
 	}
 	b.Copied, b.CopiedBytes, b.Removed, b.Updated = b.done.Copied, b.done.CopiedBytes, b.done.Removed, b.done.Updated
 	b.Findings = slices.DeleteFunc(b.Findings, func(f Findings) bool { return isWhole && isFoundAgain(f.Kind, round) })
-	for _, f := range r.Findings {
-		i := slices.IndexFunc(b.Findings, func(old Findings) bool { return old.Kind == f.Kind })
-		if i < 0 {
-			b.Findings = append(b.Findings, f)
-		} else if f.Kind == OtherParts || f.Kind == OtherETag { // each pass finds other versions of these kinds
-			b.Findings[i].Count += f.Count
+	if round == Survey { // the pass that copies follows
+		r.Findings = slices.DeleteFunc(r.Findings, func(f Findings) bool { return f.Kind.isOfCopying() })
+	}
+	b.Findings = withFindings(b.Findings, r.Findings)
+	if isWhole && round.isThorough() {
+		b.Locks, b.hasLocks = r.Locks, true
+	}
+}
+
+// withFindings returns the earlier findings of a bucket with those of a pass.
+func withFindings(earlier, found []Findings) []Findings {
+	all := slices.Clone(earlier)
+	for _, f := range found {
+		switch i := slices.IndexFunc(all, func(old Findings) bool { return old.Kind == f.Kind }); {
+		case i < 0:
+			all = append(all, f)
+		case f.Kind.isOfCopying(): // each pass finds other versions
+			examples := slices.Concat(all[i].Examples, f.Examples)
+			all[i] = Findings{f.Kind, all[i].Count + f.Count, examples[:min(len(examples), maxExamples)]}
 		}
 	}
-	if isWhole && round.isThorough() {
-		b.RetainedUntil, b.RetentionMode, b.LegalHolds = r.LongestRetention.Until, r.LongestRetention.Mode, r.LegalHolds
+	return all
+}
+
+// Count returns the number of its findings of a kind.
+func (b *Bucket) Count(kind Kind) int64 {
+	if i := slices.IndexFunc(b.Findings, func(f Findings) bool { return f.Kind == kind }); i >= 0 {
+		return b.Findings[i].Count
 	}
+	return 0
 }
 
 // isFoundAgain reports whether a whole pass of a round repeats each finding of a kind that still holds. Then the earlier findings
 // of that kind can be dropped.
 func isFoundAgain(kind Kind, round Round) bool {
 	switch kind {
-	case OtherParts, OtherETag:
-		return false
 	case OtherClass, Decrypted, EncodedMetadata:
 		return round.isThorough()
 	}
-	return true
+	return !kind.isOfCopying()
 }

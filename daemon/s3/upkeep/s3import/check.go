@@ -1,6 +1,7 @@
 package s3import
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 )
@@ -52,12 +53,21 @@ func (c *Check) End(err error) {
 	}
 }
 
-// IsProblem reports whether the check keeps the import from being finished.
+// IsProblem reports whether the check makes the exit code 1.
 func (c Check) IsProblem() bool { return c.Outcome == Differs || c.Failed }
+
+// RefusesFinish reports whether the check keeps the import from being finished. A count that differs may only lag, so the
+// operator decides.
+func (c Check) RefusesFinish() bool { return c.Failed || c.Outcome == Differs && c.Name != countCheck }
+
+var errNotOffered = errors.New("the source answers with something else than was asked for")
 
 // IsNotOffered reports whether the source has refused a request because it lacks the call, or because the credentials may not
 // make it.
 func IsNotOffered(err error) bool {
+	if errors.Is(err, errNotOffered) {
+		return true
+	}
 	refusal := refusalOf(err)
 	switch refusal.Code {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "NoSuchBucket":

@@ -1,6 +1,7 @@
 package s3import
 
 import (
+	"bytes"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -81,6 +82,7 @@ func conditionOn(v *version, stored *metadata.Object) metadata.Condition {
 // change makes a call that changes the store, unless the pass only counts. It counts the effect if that succeeds.
 func (r *run) change(ctx context.Context, effect Counts, call func() error) error {
 	if !r.CountOnly {
+		r.checkpoint()
 		if err := Repeat(ctx, call); err != nil {
 			return err
 		}
@@ -93,8 +95,9 @@ func (r *run) change(ctx context.Context, effect Counts, call func() error) erro
 type transfer struct {
 	*run
 	*version
-	condition   metadata.Condition
-	isDescribed bool // its tags are known
+	condition    metadata.Condition
+	isDescribed  bool // its tags are known
+	lostChecksum bool
 }
 
 func (t *transfer) target() admincall.ImportedVersion {
@@ -102,6 +105,7 @@ func (t *transfer) target() admincall.ImportedVersion {
 }
 
 func (t *transfer) copy(ctx context.Context) (err error) {
+	t.checkpoint()
 	sum, parts := parseETag(t.ETag)
 	switch {
 	case t.CountOnly:
@@ -111,10 +115,17 @@ func (t *transfer) copy(ctx context.Context) (err error) {
 	default:
 		err = t.copyWhole(ctx, sum)
 	}
-	if err == nil {
-		t.count(Counts{Copied: 1})
+	if err != nil {
+		return err
 	}
-	return err
+	t.count(Counts{Copied: 1})
+	if t.lostChecksum {
+		t.note(OtherChecksum, &t.Object, "")
+	}
+	if t.otherHeaders != "" {
+		t.note(OtherHeaders, &t.Object, t.otherHeaders)
+	}
+	return nil
 }
 
 // parseETag returns the MD5 that an ETag seems to have, or nil, and its number of parts, or 0.
@@ -138,24 +149,35 @@ func hasOpaqueETag(header http.Header) bool {
 var errOpaque = errors.New("the ETag is no MD5")
 
 // copyWhole copies the version in one piece. The master stores the bytes only if they have the MD5 that is stated with them. The
-// first attempt states the one in the ETag. If the ETag is no MD5, or the bytes have another, copyWhole reads them once to
-// learn their MD5, and then again to store them.
+// first attempt states the one in the ETag. If the ETag is no MD5, or the bytes have another MD5 or checksum, copyWhole reads them
+// once to learn their sums, and then again to store them.
 func (t *transfer) copyWhole(ctx context.Context, ofETag *[md5.Size]byte) error {
 	whole := span{size: t.Size}
 	first := t.send(ctx, whole, func(d *download) error {
+		t.Checksum = checksumOf(d.Header)
+		if t.Checksum.Composite { // MinIO keeps it when it copies parts into one
+			t.dropChecksum()
+		}
 		if ofETag == nil || hasOpaqueETag(d.Header) {
 			return errOpaque
 		}
+		if err := d.expect(t.Checksum.Algorithm, t.Checksum.Sum); err != nil {
+			return err
+		}
 		return t.writeWhole(ctx, ofETag, d)
 	})
-	if first != errOpaque && s3error.CodeOf(first) != s3error.BadDigest {
+	if first != errOpaque && !errors.Is(first, errChecksum) && s3error.CodeOf(first) != s3error.BadDigest {
 		return first
 	}
-	sum, err := t.Source.digest(ctx, &t.Object, whole)
-	if err == nil {
-		err = t.send(ctx, whole, func(d *download) error { return t.writeWhole(ctx, &sum, d) })
+	read, err := t.Source.digest(ctx, &t.Object, whole, t.Checksum.Algorithm)
+	if err != nil {
+		return err
 	}
-	if err == nil && first != errOpaque && sum != *ofETag {
+	if !bytes.Equal(read.checksum, t.Checksum.Sum) {
+		t.dropChecksum()
+	}
+	err = t.send(ctx, whole, func(d *download) error { return t.writeWhole(ctx, &read.md5, d) })
+	if err == nil && first != errOpaque && read.md5 != *ofETag {
 		t.note(OtherETag, &t.Object, "")
 	}
 	return err
@@ -169,7 +191,7 @@ func (t *transfer) writeWhole(ctx context.Context, sum *[md5.Size]byte, d *downl
 	return err
 }
 
-// takeHeader gives the version the headers, the user metadata, the lock and the checksum in an answer about all its bytes.
+// takeHeader gives the version the headers, the user metadata and the lock in an answer about all its bytes.
 func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err error) {
 	tags := t.Meta.Tags
 	if count := header.Get("X-Amz-Tagging-Count"); !t.isDescribed && count != "" && count != "0" {
@@ -177,7 +199,6 @@ func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err erro
 			return err
 		}
 	}
-	t.Checksum = checksumOf(header)
 	return t.setMeta(t.version, header, tags)
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"weedd/daemon/s3/api/objects"
 	"weedd/daemon/s3/api/s3request"
-	"weedd/daemon/s3/data/checksum"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
 )
@@ -89,7 +88,7 @@ func (r *run) setMeta(v *version, header http.Header, tags []metadata.Pair) erro
 		return errCustomerKey
 	}
 	v.isEncrypted = header.Get(s3request.EncryptionHeader) != ""
-	v.Meta = objects.MetaOfAnswer(header)
+	v.Meta, v.otherHeaders = objects.MetaOfAnswer(header), r.Source.otherHeaders(header)
 	v.Meta.Tags = slices.SortedFunc(slices.Values(tags), func(a, b metadata.Pair) int { return cmp.Compare(a.Name, b.Name) })
 	upper := http.Header{} // MinIO keeps the case that the client chose
 	for _, name := range s3request.LockHeaders() {
@@ -125,14 +124,4 @@ func isHeld(l metadata.Lock) bool { return l.LegalHold != nil && *l.LegalHold }
 // haveSameDetails reports whether two versions agree in all that can change in place.
 func haveSameDetails(a, b metadata.Meta) bool {
 	return slices.Equal(a.Tags, b.Tags) && a.Lock.Equal(b.Lock)
-}
-
-// checksumOf returns the checksum in an answer, if it has one.
-func checksumOf(header http.Header) metadata.Checksum {
-	for _, algorithm := range checksum.Algorithms() {
-		if sum, parts, ok := algorithm.DecodeComposite(header.Get(algorithm.Header())); ok {
-			return metadata.Checksum{Algorithm: string(algorithm), Sum: sum, Composite: parts > 0}
-		}
-	}
-	return metadata.Checksum{}
 }

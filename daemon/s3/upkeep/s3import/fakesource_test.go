@@ -45,6 +45,8 @@ type sourceVersion struct {
 	listedSize  int64  // in place of the true one
 	refusal     string // the code with which reads fail
 	customerKey bool
+	crc         string // in place of the true one, also for its parts
+	more        http.Header
 }
 
 // habits are the ways in which servers differ.
@@ -55,6 +57,7 @@ type habits struct {
 	noPartSizes  bool
 	likeGarage   bool // it has no tags, and no listing of versions
 	timesInSteps time.Duration
+	plainMarker  bool // it encodes keys, but not the marker of the next page
 	latency      time.Duration
 }
 
@@ -74,7 +77,12 @@ type fakeSource struct {
 	// These may be nil, and are called with mu held.
 	before func(*http.Request)
 	spoil  func(*http.Request, *httptest.ResponseRecorder)
-	hides  func(key string, v *sourceVersion) bool // from listings
+	hides  func(key string, v *sourceVersion) bool           // from listings
+	garble func(query url.Values, entries []string) []string // a page
+
+	server  s3client.Options
+	created time.Time
+	usage   string // makes it a MinIO, which answers so when it is asked for its counts
 }
 
 func newFakeSource(t *testing.T, h habits, versioning metadata.Versioning) *fakeSource {
@@ -142,6 +150,7 @@ func (f *fakeSource) open() *Source {
 	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	server := &http.Server{Handler: f}
 	go server.Serve(l)
+	f.server = s3client.Options{Endpoint: "http://source", Dial: l.dial}
 	source, err := OpenSource(s3client.Options{Endpoint: "http://source", Bucket: "photos", Dial: l.dial})
 	if err != nil {
 		f.t.Fatal(err)
@@ -169,9 +178,18 @@ func (f *fakeSource) answer(r *http.Request) *httptest.ResponseRecorder {
 		f.before(r)
 	}
 	w := httptest.NewRecorder()
-	if isListing(r) {
-		f.list(w, r.URL.Query())
-	} else {
+	switch query := r.URL.Query(); {
+	case r.URL.Path == "/":
+		fmt.Fprintf(w, "<ListAllMyBucketsResult><Owner><DisplayName>%s</DisplayName></Owner>", map[bool]string{true: "minio"}[f.usage != ""])
+		fmt.Fprintf(w, "<Buckets><Bucket><Name>photos</Name><CreationDate>%s</CreationDate></Bucket></Buckets></ListAllMyBucketsResult>", f.created.Format(time.RFC3339Nano))
+	case r.URL.Path == "/minio/admin/v3/datausageinfo":
+		fmt.Fprint(w, f.usage)
+	case query.Has("versioning") && f.versioning == metadata.VersioningEnabled:
+		fmt.Fprint(w, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	case query.Has("versions"), query.Has("list-type"):
+		f.list(w, query)
+	case isListing(r): // a setting that it lacks
+	default:
 		f.read(w, r)
 	}
 	if f.spoil != nil {
@@ -199,6 +217,10 @@ func (f *fakeSource) read(w *httptest.ResponseRecorder, r *http.Request) {
 		refuse(w, 404, "NoSuchVersion", "")
 	case v == nil, v.marker && f.likeSeaweed:
 		refuse(w, 404, "NoSuchKey", "")
+	case v.marker && !query.Has("versionId"):
+		refuse(w, 404, "NoSuchKey", "")
+		w.Header().Set("X-Amz-Delete-Marker", "true")
+		w.Header().Set("X-Amz-Version-Id", v.id)
 	case v.marker:
 		refuse(w, 405, "MethodNotAllowed", "")
 	case query.Has("tagging"):
@@ -222,6 +244,7 @@ func (f *fakeSource) serveBytes(w *httptest.ResponseRecorder, r *http.Request, v
 	maps.Copy(w.Header(), v.header())
 	w.Header().Set("Etag", strconv.Quote(v.etag))
 	w.Header().Set("X-Amz-Tagging-Count", strconv.Itoa(len(v.tags())))
+	w.Header().Set("X-Amz-Version-Id", v.id)
 	body := v.body
 	if number, _ := strconv.Atoi(r.URL.Query().Get("partNumber")); number > len(v.parts) {
 		refuse(w, 416, "InvalidPartNumber", "")
@@ -230,7 +253,7 @@ func (f *fakeSource) serveBytes(w *httptest.ResponseRecorder, r *http.Request, v
 		body = v.part(number - 1)
 	}
 	if r.Header.Get("X-Amz-Checksum-Mode") == "ENABLED" {
-		w.Header().Set("X-Amz-Checksum-Crc32", base64.StdEncoding.EncodeToString(crcOf(body)))
+		w.Header().Set("X-Amz-Checksum-Crc32", cmp.Or(v.crc, base64.StdEncoding.EncodeToString(crcOf(body))))
 	}
 	http.ServeContent(w, r, "", v.modified, bytes.NewReader(body))
 	if w.Code == 416 {
@@ -253,6 +276,7 @@ func (v *sourceVersion) tags() []metadata.Pair {
 
 func (v *sourceVersion) header() http.Header {
 	header := http.Header{"Content-Type": {"image/png"}, "X-Amz-Meta-Color": {v.color}}
+	maps.Copy(header, v.more)
 	s3request.SetLock(header, v.lock)
 	if v.kms {
 		header.Set("X-Amz-Server-Side-Encryption", "aws:kms")
@@ -296,7 +320,7 @@ func (f *fakeSource) list(w *httptest.ResponseRecorder, query url.Values) {
 			continue
 		}
 		for _, v := range versions {
-			if f.hides != nil && f.hides(key, v) {
+			if !withVersions && (v.marker || v != versions[0]) || f.hides != nil && f.hides(key, v) {
 				continue
 			}
 			truncated = len(entries) == f.pageSize
@@ -307,10 +331,17 @@ func (f *fakeSource) list(w *httptest.ResponseRecorder, query url.Values) {
 			lastKey, lastID = key, v.id
 		}
 	}
+	if f.garble != nil {
+		entries = f.garble(query, entries)
+	}
+	marker := url.QueryEscape(lastKey + "[cache]")
+	if f.plainMarker {
+		marker = html.EscapeString(lastKey)
+	}
 	root, next := "ListBucketResult", "<NextContinuationToken>"+base64.StdEncoding.EncodeToString([]byte(lastKey))+"</NextContinuationToken>"
 	if withVersions {
 		root = "ListVersionsResult"
-		next = fmt.Sprintf("<NextKeyMarker>%s</NextKeyMarker><NextVersionIdMarker>%s</NextVersionIdMarker>", url.QueryEscape(lastKey+"[cache]"), lastID)
+		next = fmt.Sprintf("<NextKeyMarker>%s</NextKeyMarker><NextVersionIdMarker>%s</NextVersionIdMarker>", marker, lastID)
 	}
 	fmt.Fprintf(w, "<%s><Name>photos</Name><IsTruncated>%t</IsTruncated>%s%s<EncodingType>url</EncodingType></%[1]s>", root, truncated, next, strings.Join(entries, ""))
 }

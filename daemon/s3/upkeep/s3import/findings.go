@@ -27,7 +27,7 @@ const (
 	SourceEmpty Kind = "source-empty"
 )
 
-// Versions of these kinds come, with a difference. The last two are found only by the pass that copies the version.
+// Versions of these kinds come, with a difference.
 const (
 	OtherClass      Kind = "other-class"
 	Decrypted       Kind = "decrypted"
@@ -35,7 +35,38 @@ const (
 	OtherLatest     Kind = "other-latest"
 	OtherParts      Kind = "other-parts"
 	OtherETag       Kind = "other-etag"
+	OtherChecksum   Kind = "other-checksum"
+	OtherHeaders    Kind = "other-headers"
 )
+
+// These are about keys that the operator has named.
+const (
+	NotFound    Kind = "not-found"
+	OnlyCurrent Kind = "only-current"
+)
+
+// These are found by comparisons. The last two are the differences of a Check, and only Import.Found gets them.
+const (
+	Absent    Kind = "absent"
+	Missing   Kind = "missing"
+	Different Kind = "different"
+)
+
+// isOfCopying reports whether only the pass that copies a version finds the kind.
+func (k Kind) isOfCopying() bool {
+	return k == OtherParts || k == OtherETag || k == OtherChecksum || k == OtherHeaders
+}
+
+// counts returns what n findings add to the counts.
+func (k Kind) counts(n int64) Counts {
+	switch k {
+	case Unstorable, CustomerKey, Archived, Kept:
+		return Counts{Left: n}
+	case Changed, Failed, Unlisted, SourceEmpty:
+		return Counts{Unsettled: n}
+	}
+	return Counts{}
+}
 
 var explanations = map[Kind]string{
 	Unstorable:  "These do not come, because they are beyond a limit of weedd. An older version may show in their place.",
@@ -45,15 +76,21 @@ var explanations = map[Kind]string{
 
 	Changed:     "These changed while they were read. The next pass brings them.",
 	Failed:      "These could not be read from the source. The next pass tries again.",
-	Unlisted:    "The source has versions that its listing left out. weedd keeps its copies, but may lack others.",
-	SourceEmpty: "The source lists nothing, so nothing was removed. If its bucket is meant to be empty, undo the import with --abort and begin again.",
+	Unlisted:    "The source has versions that its listing left out. weedd keeps its copies, but may lack others. If --keys has brought them, give it in every run.",
+	SourceEmpty: "The source lists nothing, and may have lost its bucket, so nothing was removed.",
 
 	OtherClass:      "These have another storage class or tier at the source, and become STANDARD. Those in an archive must be restored there first.",
 	Decrypted:       "The source encrypts these, but weedd stores them unencrypted. To keep them encrypted, first turn encryption on; see weedd s3 encryption --help.",
 	EncodedMetadata: "These have user metadata that is not ASCII. weedd returns it encoded by RFC 2047, as Amazon does.",
-	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one.",
+	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one. Write them again at the source.",
 	OtherParts:      "These keep their ETags, but get other parts and lose a checksum of parts. Each was read twice to verify it.",
 	OtherETag:       "These came as the source returned them twice, but their ETags are not their MD5s. They may be damaged at the source.",
+	OtherChecksum:   "These come without their checksum, because it does not follow from their bytes.",
+	OtherHeaders:    "These have headers that weedd does not keep, or returns in another spelling.",
+
+	NotFound:    "--keys names these, but the source does not have them.",
+	OnlyCurrent: "--keys names these, and no listing shows them. So only their current versions come.",
+	Absent:      "The source had these before the finish, and weedd lacks them. Unless clients have deleted them since, copy them with a client of S3.",
 }
 
 // Explain returns what the kind means for the operator.
@@ -142,12 +179,7 @@ func (t *tally) count(more Counts) {
 }
 
 func (t *tally) note(kind Kind, o *metadata.Object, detail string) {
-	switch kind {
-	case Unstorable, CustomerKey, Archived, Kept:
-		t.count(Counts{Left: 1})
-	case Changed, Failed, Unlisted, SourceEmpty:
-		t.count(Counts{Unsettled: 1})
-	}
+	t.count(kind.counts(1))
 	f := Finding{Kind: kind, Key: o.Key, Version: o.SourceID, Detail: detail}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,13 +197,15 @@ func (t *tally) note(kind Kind, o *metadata.Object, detail string) {
 	}
 }
 
+// findings returns a copy of those so far.
+func (t *tally) findings() []Findings {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.result.Findings)
+}
+
 func (t *tally) noteLock(l metadata.Lock) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if l.Retention.Until.After(t.result.LongestRetention.Until) {
-		t.result.LongestRetention = l.Retention
-	}
-	if isHeld(l) {
-		t.result.LegalHolds++
-	}
+	t.result.Locks.note(l)
 }

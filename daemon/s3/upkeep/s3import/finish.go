@@ -59,10 +59,13 @@ func (m *Import) checkNoneFailed() error {
 	return nil
 }
 
-// Preview finds what the lifecycle rules of the pending buckets would delete now.
+// Preview finds what the lifecycle rules of the pending buckets would delete now, and which locks they have.
 func (m *Import) Preview(ctx context.Context) error {
 	err := m.each(ctx, func(b *Bucket) error {
-		if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil || len(b.stored.Lifecycle) == 0 {
+		if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil {
+			return err
+		}
+		if err := b.readLocks(ctx); err != nil || len(b.stored.Lifecycle) == 0 {
 			return err
 		}
 		b.Expiring = lifecycle.Totals{}

@@ -1,6 +1,7 @@
 package s3import
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -19,18 +20,23 @@ import (
 
 // Import brings buckets of one source. Its methods are called one at a time.
 type Import struct {
-	Server   s3client.Options // without a bucket
-	Store    admincall.Client
-	Names    []string                       // of the buckets; none for all
-	Parallel int                            // as in Pass
-	Found    func(bucket string, f Finding) // may be nil
+	Server     s3client.Options // without a bucket
+	Store      admincall.Client
+	Names      []string                       // of the buckets; none for all
+	Parallel   int                            // as in Pass
+	Found      func(bucket string, f Finding) // may be nil
+	Keys       map[string][]string            // by bucket, as in Pass
+	RegionFrom string                         // what has named the region of Server, such as AWS_REGION
+	// CommandLine returns a command of weedd for this cluster, for advice.
+	CommandLine func(words ...string) string
 
 	Progress *Progress // must be set before a pass or Abort
 
 	Buckets []*Bucket // sorted by name
 
-	isMinIO   bool
-	activeKey seal.KeyID
+	isMinIO       bool
+	activeKey     seal.KeyID
+	keepsNoRecord bool // a master is too old for that
 }
 
 // Select adds the buckets that Buckets lacks: those that are named, or else all of the source, and all whose import has begun.
@@ -83,7 +89,7 @@ func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 	case s3client.HasCode(err, "AccessDenied"):
 		return nil, fmt.Errorf("the credentials are wrong, or may not list the buckets of the source; if so, name the buckets after the URL (%w)", err)
 	case err != nil:
-		return nil, fmt.Errorf("list the buckets of the source: %w", server.Explain(err))
+		return nil, fmt.Errorf("list the buckets of the source: %w", m.explainRegion(server.Explain(err)))
 	}
 	m.isMinIO = list.Owner == "minio" // the header Server does not tell, since a proxy replaces it
 	created := map[string]time.Time{}
@@ -153,12 +159,26 @@ func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 		case code == s3error.BucketAlreadyExists, code == s3error.NoSuchImport, code == s3error.NoSuchBucket: // another run has created, finished or deleted it
 			b.leaveAlone(reason(err))
 		case errors.Is(err, errNoBucket) && b.State == Importing:
-			b.Error = errNoBucket.Error() + " any more; keep the copy with --finish --as-is, or delete it with --abort"
+			b.Error = fmt.Sprintf("%v any more; keep the copy with: %s; or delete it with: %s", errNoBucket, m.commandFor(b, "--finish", "--as-is"), m.commandFor(b, "--abort"))
 		default:
-			b.Error = reason(err)
+			b.Error = reason(m.explainRegion(err))
 		}
 	}
 	return nil
+}
+
+// commandFor returns a command that concerns only one bucket.
+func (m *Import) commandFor(b *Bucket, flags ...string) string {
+	return m.CommandLine(append([]string{"s3", "import", m.Server.Endpoint, b.Name}, flags...)...)
+}
+
+// explainRegion says where a region comes from that the source has refused.
+func (m *Import) explainRegion(err error) error {
+	refusal, region := refusalOf(err), m.Server.Signer.Region
+	if region == "" || refusal.Code != "AuthorizationHeaderMalformed" && refusal.Code != "InvalidRegion" {
+		return err
+	}
+	return fmt.Errorf("the source refuses the region %q, which %s names; use --region %s (%w)", region, m.RegionFrom, cmp.Or(refusal.Region, "us-east-1"), refusal)
 }
 
 // Round says what kind of pass each bucket gets.
@@ -186,9 +206,7 @@ func (m *Import) Run(ctx context.Context, round Round) (sum Counts, _ error) {
 }
 
 func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, error) {
-	o := m.Server
-	o.Bucket = b.Name
-	source, err := OpenSource(o)
+	source, err := m.openSource(ctx, b)
 	if err != nil {
 		return Counts{}, err
 	}
@@ -196,9 +214,6 @@ func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, erro
 	s := &settings{Bucket: metadata.Bucket{Name: b.Name, ActiveKey: m.activeKey}, isMinIO: m.isMinIO}
 	if err := s.read(ctx, source, m.Server); err != nil {
 		return Counts{}, err
-	}
-	if source.isImporting(ctx) { // the import would compare the bucket with itself, and find it complete
-		return Counts{}, errors.New("the source's bucket is itself being imported, so its address probably leads to this weedd; let it lead to the old server until the import is finished")
 	}
 	b.Settings, b.Notes = s.topics, s.notes
 	if err := Repeat(ctx, func() error { return m.prepare(ctx, b, s, round) }); err != nil {
@@ -208,13 +223,47 @@ func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, erro
 	p := Pass{
 		Source: source, Store: m.Store, Bucket: b.stored, Versioned: s.Versioning != metadata.Unversioned, Locked: s.Lock != nil,
 		StoresPlain: m.activeKey.IsZero(), CountOnly: round.onlyCounts(), Thorough: round.isThorough(), Parallel: m.Parallel, Progress: m.Progress,
+		Keys: m.Keys[b.Name], Found: m.tellerOf(b), CheckDrained: func() error { return m.checkDrained(ctx, b) },
 	}
-	if m.Found != nil {
-		p.Found = func(f Finding) { m.Found(b.Name, f) }
+	if !round.onlyCounts() {
+		return m.runRecorded(ctx, b, p, round)
 	}
 	result, err := p.Run(ctx)
 	b.record(result, round, err == nil)
 	return result.Counts, err
+}
+
+// openSource opens the source's bucket. The caller must close it.
+func (m *Import) openSource(ctx context.Context, b *Bucket) (*Source, error) {
+	o := m.Server
+	o.Bucket = b.Name
+	source, err := OpenSource(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := source.identify(ctx, b.Finished); err != nil {
+		source.Close()
+		return nil, err
+	}
+	return source, nil
+}
+
+// tellerOf returns Found for one bucket, or nil.
+func (m *Import) tellerOf(b *Bucket) func(Finding) {
+	if m.Found == nil {
+		return nil
+	}
+	return func(f Finding) { m.Found(b.Name, f) }
+}
+
+// checkDrained returns nil if the source's empty bucket is still the one that was copied. One that was created anew, as after
+// the loss of a disk, must not take the copies with it.
+func (m *Import) checkDrained(ctx context.Context, b *Bucket) error {
+	created, err := m.listSource(ctx)
+	if err != nil || created[b.Name].Sub(b.stored.Created).Abs() < time.Millisecond {
+		return err
+	}
+	return errors.New("if the bucket is meant to be empty, delete only its copy, and repeat the import: " + m.commandFor(b, "--abort"))
 }
 
 // prepare opens weedd's bucket. Unless the round only counts, it creates that, and gives it the settings.
@@ -230,7 +279,7 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, s *settings, round Roun
 	}
 	b.State = Importing
 	if b.stored.Versioning != metadata.Unversioned && s.Versioning == metadata.Unversioned || b.stored.Lock != nil && s.Lock == nil {
-		return errors.New("the source's bucket has lost its versioning or its object lock, so it must be another one; delete the copy with --abort, and begin again")
+		return errors.New("the source's bucket has lost its versioning or its object lock, so it must be another one; delete the copy, and begin again: " + m.commandFor(b, "--abort"))
 	}
 	change, differs := s.updateOf(&b.stored.Bucket)
 	// weedd stores a policy that names missing keys in another spelling. It would differ, and be put again, in each pass.
@@ -261,8 +310,11 @@ func (m *Import) open(ctx context.Context, b *Bucket) error {
 // Notes returns what concerns all buckets.
 func (m *Import) Notes() []Note {
 	notes := []Note{{"owners", "The buckets get no owner. A key needs a policy, or a right: weedd s3 key set NAME --write BUCKET"}}
+	if m.keepsNoRecord {
+		notes = append(notes, Note{"earlier runs", "A master has weedd 0.5.0, so later reports will lack what this run has found. Keep this one."})
+	}
 	if m.isMinIO {
-		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys do not come."})
+		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys come only with --keys FILE. The check \"count\" tells whether there are any."})
 	}
 	return append(notes, Note{"objects", "The ACLs of objects are not read. All objects become private, unless a policy says otherwise."},
 		Note{"server", "Keys, their rights, quotas and all else that the source keeps outside S3 are not read."})

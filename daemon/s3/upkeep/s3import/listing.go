@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"weedd/daemon/s3/metadata"
@@ -21,8 +22,9 @@ type version struct {
 	header http.Header // its headers and user metadata; nil unless the listing has them
 	tags   string      // as in x-amz-tagging; known only if header is not nil
 
-	isEncrypted bool // by the source; known with its Meta
-	isMisplaced bool // it is called the latest, but is not the first of its key, as after racing writes at SeaweedFS
+	otherHeaders string // that weedd drops or recodes; known with its Meta
+	isEncrypted  bool   // by the source; known with its Meta
+	isMisplaced  bool   // it is called the latest, but is not the first of its key, as after racing writes at SeaweedFS
 }
 
 // hasID reports whether a version has an id of its own, so that its bytes never change. The null version has none, nor
@@ -35,7 +37,7 @@ type page struct {
 	IsTruncated  *bool
 	EncodingType string
 	// Entries has versions and markers in one sequence, since their times do not tell their order. It also has
-	// all other elements.
+	// all other elements, until decodeEntries.
 	Entries []entry `xml:",any"`
 
 	NextKeyMarker, NextContinuationToken string
@@ -93,13 +95,10 @@ func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range p.Entries {
-		if kind := e.XMLName.Local; kind != "Version" && kind != "DeleteMarker" && kind != "Contents" {
-			continue
-		}
-		if e.Key, err = p.decode(e.Key); err != nil {
-			return nil, err
-		}
+	if err := p.decodeEntries(); err != nil {
+		return nil, err
+	}
+	for _, e := range arrange(slices.Clone(p.Entries), l.last.Key) {
 		// If the last version of a page is deleted before the next page is read, MinIO lists that key again from its latest version.
 		isRestart := len(versions) == 0 && e.IsLatest && e.VersionID != "null" // SeaweedFS calls an old null version the latest
 		isRepeated := e.Key == l.last.Key && (l.skipping || isRestart || !l.versioned)
@@ -107,11 +106,13 @@ func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 			l.restarted = append(l.restarted, l.last)
 		}
 		l.skipping = isRepeated
-		if !isRepeated {
+		isOverlap := e.Key == l.last.Key && e.VersionID == l.last.SourceID // with the page before
+		if !isRepeated && !isOverlap {
 			versions = append(versions, l.versionOf(e))
 		}
 	}
-	return versions, l.advance(p)
+	l.query, err = p.nextQuery(l.query)
+	return versions, err
 }
 
 // read makes one attempt at the next page. It first adds MinIO's metadata=true, and asks without that if
@@ -143,24 +144,43 @@ func (p *page) decode(key string) (string, error) {
 	return key, nil
 }
 
-// advance makes the query for the page after p.
-func (l *listing) advance(p *page) error {
-	if !*p.IsTruncated {
-		l.query = nil
-		return nil
+// decodeEntries keeps only the versions and markers, and decodes their keys.
+func (p *page) decodeEntries() (err error) {
+	p.Entries = slices.DeleteFunc(p.Entries, func(e entry) bool {
+		return e.XMLName.Local != "Version" && e.XMLName.Local != "Contents" && !e.isMarker()
+	})
+	for i := 0; i < len(p.Entries) && err == nil; i++ {
+		p.Entries[i].Key, err = p.decode(p.Entries[i].Key)
 	}
-	before := l.query.Encode()
-	marker, err := p.decode(p.NextKeyMarker)
+	return err
+}
+
+// keyMarker returns the key at which the next page begins. Some servers encode the keys but not the marker, and decoding it
+// would skip keys. Such a marker is the last key of its page, as it stands.
+func (p *page) keyMarker() string {
+	decoded, err := p.decode(p.NextKeyMarker)
+	if err != nil || len(p.Entries) > 0 && p.NextKeyMarker == slices.MaxFunc(p.Entries, compareKeys).Key {
+		return p.NextKeyMarker
+	}
+	return decoded
+}
+
+// nextQuery returns the query for the page after p, or nil after the last. The entries must be decoded.
+func (p *page) nextQuery(query url.Values) (url.Values, error) {
+	if p.IsTruncated != nil && !*p.IsTruncated {
+		return nil, nil
+	}
+	next, marker := maps.Clone(query), p.keyMarker()
 	for name, value := range map[string]string{"key-marker": marker, "version-id-marker": p.NextVersionIDMarker, "continuation-token": p.NextContinuationToken} {
-		l.query.Del(name)
+		next.Del(name)
 		if value != "" {
-			l.query.Set(name, value)
+			next.Set(name, value)
 		}
 	}
-	if err != nil || marker+p.NextContinuationToken == "" || l.query.Encode() == before {
-		return errBrokenListing
+	if marker+p.NextContinuationToken == "" || next.Encode() == query.Encode() {
+		return nil, errBrokenListing
 	}
-	return nil
+	return next, nil
 }
 
 // versionOf returns the version of the next entry. Its place is its time, but at least a microsecond below the version
@@ -169,7 +189,7 @@ func (l *listing) advance(p *page) error {
 func (l *listing) versionOf(e entry) *version {
 	v := &version{class: e.StorageClass, tags: e.UserTags}
 	v.Key, v.Modified = e.Key, e.LastModified.UTC()
-	v.DeleteMarker = e.XMLName.Local == "DeleteMarker"
+	v.DeleteMarker = e.isMarker()
 	if !v.DeleteMarker {
 		v.Size, v.ETag = e.Size, unquoted(e.ETag)
 	}

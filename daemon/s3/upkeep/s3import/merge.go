@@ -42,22 +42,33 @@ func (m *merge) walk(ctx context.Context) error {
 			return fmt.Errorf("list the source: %w", err)
 		}
 		for _, v := range versions {
+			delete(m.named, v.Key)
 			if err := cmp.Or(ctx.Err(), m.take(ctx, v)); err != nil {
 				return err
 			}
 		}
 	}
-	if m.furthest.Key == "" { // the source lists nothing, which may be its fault, so nothing is removed
-		first, err := m.stored.peek(ctx)
-		if first != nil {
-			m.note(SourceEmpty, first, "")
-		}
+	if err := m.takeNamed(ctx); err != nil {
 		return err
+	}
+	if m.furthest.Key == "" {
+		if first, err := m.stored.peek(ctx); first == nil || !m.believesEmpty(first) {
+			return err
+		}
 	}
 	if _, err := m.advanceStored(ctx, nil); err != nil {
 		return err
 	}
 	return m.strays.finish(ctx)
+}
+
+// believesEmpty reports whether a source that lists nothing was emptied on purpose. Otherwise it notes that first stays.
+func (m *merge) believesEmpty(first *metadata.Object) bool {
+	err := m.CheckDrained()
+	if err != nil {
+		m.note(SourceEmpty, first, err.Error())
+	}
+	return err == nil
 }
 
 // take starts the work for a version that the source has listed.

@@ -1,8 +1,11 @@
 package s3import
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
+	"errors"
 	"net/http"
 	"strconv"
 
@@ -21,8 +24,8 @@ const (
 // part is a part of a version. Its number is its place, from 1.
 type part struct {
 	span
-	checksum metadata.Checksum
-	md5      [md5.Size]byte // of what the master has stored
+	checksum metadata.Checksum // that the source states
+	read     sums              // of what the master has stored
 }
 
 // copyParts copies the version as an upload, and goes on with one that was interrupted. It completes that only if the
@@ -35,6 +38,7 @@ func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count 
 	if err := t.takeHeader(ctx, whole.Header); err != nil {
 		return err
 	}
+	t.Checksum = checksumOf(whole.Header)
 	parts, err := t.partsAtSource(ctx, count)
 	if err != nil {
 		return err
@@ -54,16 +58,28 @@ func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count 
 	isVerified := func() bool { return ofETag != nil && digestOfParts(parts) == *ofETag }
 	err = forEachPart(ctx, parts, func(ctx context.Context, number int, p *part) error {
 		if stored, ok := u.Stored[number]; ok && stored.Size == p.size {
-			p.md5 = stored.MD5
+			p.read.md5 = stored.MD5
+			if stored.Checksum.Algorithm == t.Checksum.Algorithm {
+				p.read.checksum = stored.Checksum.Sum
+			}
 			t.count(Counts{CopiedBytes: p.size})
 			return nil
 		}
-		return t.writePart(ctx, u, number, p, nil)
+		err := t.writePart(ctx, u, number, p, nil)
+		if errors.Is(err, errChecksum) {
+			t.count(Counts{CopiedBytes: p.size}) // which verifyPart takes back
+			return t.verifyPart(ctx, u, number, p)
+		}
+		return err
 	})
 	if err == nil && !isVerified() {
 		err = forEachPart(ctx, parts, func(ctx context.Context, number int, p *part) error { return t.verifyPart(ctx, u, number, p) })
 	}
 	if err == nil {
+		err = t.verifyChecksumOfParts(ctx, parts)
+	}
+	if err == nil {
+		u.SetChecksum(t.Checksum)
 		err = Repeat(ctx, func() error { return u.Complete(ctx) })
 	}
 	switch {
@@ -96,7 +112,7 @@ func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, 
 			return nil, nil
 		}
 		p := part{span: span{start, resp.ContentLength}}
-		if sum := checksumOf(resp.Header); !sum.Composite {
+		if sum := checksumOf(resp.Header); !sum.Composite && sum.Algorithm == cmp.Or(t.Checksum.Algorithm, sum.Algorithm) {
 			p.checksum = sum
 		}
 		parts = append(parts, p)
@@ -108,13 +124,12 @@ func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, 
 	return parts, nil
 }
 
-// chooseParts cuts a version into even parts, as many as its ETag says if that is enough.
-func chooseParts(size int64, count int) []part {
-	parts := make([]part, max(int64(count), (size+chosenPartSize-1)/chosenPartSize))
-	n := int64(len(parts))
-	for i := range n {
-		start, end := size*i/n, size*(i+1)/n
-		parts[i].span = span{start, end - start}
+// chooseParts cuts a version into as many parts as its ETag says, if S3 allows their size. All but the last have one size.
+func chooseParts(size int64, count int) (parts []part) {
+	n := max(int64(count), (size+chosenPartSize-1)/chosenPartSize)
+	each := max(metadata.MinPartSize, (size+n-1)/n)
+	for start := int64(0); start < size || len(parts) == 0; start += each {
+		parts = append(parts, part{span: span{start, min(each, size-start)}})
 	}
 	return parts
 }
@@ -128,29 +143,42 @@ func forEachPart(ctx context.Context, parts []part, do func(ctx context.Context,
 	return group.Wait()
 }
 
-// writePart stores a part, and notes its MD5. That must be want, unless this is nil.
+// writePart stores a part, and notes its sums. Its MD5 must be want, unless this is nil.
 func (t *transfer) writePart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part, want *[md5.Size]byte) error {
 	return t.send(ctx, p.span, func(d *download) (err error) {
-		p.md5, err = u.WritePart(ctx, number, p.size, p.checksum, want, d)
+		if err := d.expect(t.algorithmOf(p), p.checksum.Sum); err != nil {
+			return err
+		}
+		p.read.md5, err = u.WritePart(ctx, number, p.size, p.checksum, want, d)
+		if err == nil && d.hash != nil {
+			p.read.checksum = d.hash.Sum(nil)
+		}
 		return err
 	})
 }
 
-// verifyPart reads a stored part from the source again. If that differs, a third read must agree with the second, and
+// verifyPart reads a part from the source again. Unless that is what is stored, a third read must agree with the second, and
 // replaces the part.
 func (t *transfer) verifyPart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part) error {
-	sum, err := t.Source.digest(ctx, &t.Object, p.span)
-	if err != nil || sum == p.md5 {
+	again, err := t.Source.digest(ctx, &t.Object, p.span, t.algorithmOf(p))
+	if err != nil || again.md5 == p.read.md5 {
 		return err
 	}
+	if !bytes.Equal(again.checksum, p.checksum.Sum) {
+		p.checksum = metadata.Checksum{}
+	}
 	t.count(Counts{CopiedBytes: -p.size})
-	return t.writePart(ctx, u, number, p, &sum)
+	return t.writePart(ctx, u, number, p, &again.md5)
+}
+
+func (t *transfer) algorithmOf(p *part) string {
+	return cmp.Or(t.Checksum.Algorithm, p.checksum.Algorithm)
 }
 
 func digestOfParts(parts []part) [md5.Size]byte {
 	var sums []byte
 	for _, p := range parts {
-		sums = append(sums, p.md5[:]...)
+		sums = append(sums, p.read.md5[:]...)
 	}
 	return md5.Sum(sums)
 }

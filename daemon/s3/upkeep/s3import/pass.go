@@ -1,7 +1,8 @@
 // Package s3import brings the buckets of another S3 into weedd.
 //
-// It keeps no state of its own. A pass compares the listings of both sides, and mends what differs. So any pass may
-// be interrupted, and the next one goes on.
+// A pass compares the listings of both sides, and mends what differs. So any pass may
+// be interrupted, and the next one goes on. weedd keeps a record of what passes have found, but only for the report.
+// Before the finish, checks compare both sides by other means; see compare.go.
 package s3import
 
 import (
@@ -19,8 +20,8 @@ import (
 	"weedd/daemon/s3/upkeep/admincall"
 )
 
-// maxOutages is for how many versions all retries may fail. With more, the source counts as down, and the pass ends.
-const maxOutages = 64
+// checkpointTime is the least time between two calls of Pass.Checkpoint.
+const checkpointTime = 10 * time.Second
 
 // Pass makes the versions of an importing bucket those of its source.
 type Pass struct {
@@ -38,6 +39,12 @@ type Pass struct {
 	Thorough bool
 	Parallel int // versions at a time; at least 1
 
+	Keys []string // to bring even if the listing leaves them out
+	// CheckDrained returns nil if an empty listing may be believed.
+	CheckDrained func() error
+	// Checkpoint gets the findings so far, before the first change and then now and then. It may be nil.
+	Checkpoint func([]Findings) error
+
 	Progress *Progress     // may be nil
 	Found    func(Finding) // gets each finding, one at a time; may be nil
 }
@@ -47,9 +54,7 @@ type Result struct {
 	Counts
 	Findings []Findings
 
-	// These two are complete only after a thorough pass.
-	LongestRetention metadata.Retention
-	LegalHolds       int64
+	Locks // complete only after a thorough pass
 
 	Listing  time.Duration // how long it has waited for listings
 	LastPass time.Duration // about how long a thorough pass takes that has nothing to copy
@@ -64,7 +69,10 @@ type run struct {
 	jobs    chan func()
 	pending sync.WaitGroup      // counts the jobs
 	long    *semaphore.Weighted // of the transfers from longTransfer bytes on
-	outages atomic.Int64
+
+	named map[string]bool // those of Keys that the listing has not shown; only the merge uses it
+
+	checkpointed chan time.Time // has the time of the last checkpoint, except while one is made
 
 	lacksTags bool // the source knows no tags; set before the first version that is no marker
 	timing    timing
@@ -77,6 +85,12 @@ func (p Pass) Run(ctx context.Context) (Result, error) {
 	r := &run{
 		Pass: p, tally: tally{shared: p.Progress, tell: p.Found}, fail: fail,
 		jobs: make(chan func(), metadata.MaxPage), long: semaphore.NewWeighted(int64(max(1, p.Parallel/2))),
+	}
+	r.checkpointed = make(chan time.Time, 1)
+	r.checkpointed <- time.Time{}
+	r.named = map[string]bool{}
+	for _, key := range p.Keys {
+		r.named[key] = true
 	}
 	var workers sync.WaitGroup
 	for range p.Parallel {
@@ -99,6 +113,18 @@ func (r *run) work() {
 	}
 }
 
+// checkpoint is called before each change.
+func (r *run) checkpoint() {
+	last := <-r.checkpointed
+	if r.Checkpoint != nil && time.Since(last) >= checkpointTime {
+		if err := r.Checkpoint(r.findings()); err != nil {
+			r.fail(err)
+		}
+		last = time.Now()
+	}
+	r.checkpointed <- last
+}
+
 // start has a worker do something for a version. An error that concerns only this version becomes a finding. Any other
 // ends the pass.
 func (r *run) start(ctx context.Context, o *metadata.Object, do func() error) {
@@ -112,7 +138,7 @@ func (r *run) start(ctx context.Context, o *metadata.Object, do func() error) {
 			return
 		}
 		kind := kindOf(err)
-		if kind == "" || isTransient(err) && r.outages.Add(1) > maxOutages {
+		if kind == "" || isTransient(err) && r.Source.checkAlive(ctx) != nil {
 			r.fail(fmt.Errorf("%q: %w", o.Key, r.Source.Explain(err)))
 			return
 		}

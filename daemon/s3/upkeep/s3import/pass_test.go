@@ -196,7 +196,7 @@ func TestCountingSaysWhatAPassDoesAndChangesNothing(t *testing.T) {
 		}
 		want := Counts{Versions: 2, Markers: 1, Bytes: 9, Copied: 2, CopiedBytes: 5, Removed: 1, Updated: 1}
 		for _, r := range []Result{counted, l.settle()} {
-			if r.Counts != want || p.Progress.Counts() != want || r.LongestRetention != retention || r.LegalHolds != 1 {
+			if r.Counts != want || p.Progress.Counts() != want || r.Compliance != (Retentions{1, retention.Until}) || r.LegalHolds != 1 {
 				t.Errorf("%+v", r)
 			}
 		}
@@ -262,12 +262,12 @@ func TestOutagesAreWaitedOutWithinBounds(t *testing.T) {
 	for _, side := range []string{"source", "store"} {
 		for _, outage := range []time.Duration{patience / 2, 24 * time.Hour} {
 			inLab(t, habits{describes: true}, metadata.Unversioned, func(t *testing.T, l *passLab) {
-				for i := range 3 * maxOutages {
+				for i := range 200 {
 					l.put(fmt.Sprint(i), text("x"))
 				}
 				began := time.Now()
 				l.spoil = func(r *http.Request, w *httptest.ResponseRecorder) {
-					if side == "source" && time.Since(began) < outage && r.URL.RawQuery == "" {
+					if side == "source" && time.Since(began) < outage && l.countRequests("/photos/0 ") > 0 {
 						refuse(w, 502, "", "")
 					}
 				}
@@ -280,7 +280,7 @@ func TestOutagesAreWaitedOutWithinBounds(t *testing.T) {
 				p := l.pass()
 				p.Parallel = 32
 				result, err := p.Run(t.Context())
-				if passes := outage < patience; (err == nil) != passes || passes && result.Copied != 3*maxOutages || time.Since(began) > 4*patience {
+				if passes := outage < patience; (err == nil) != passes || passes && result.Copied != 200 || time.Since(began) > 4*patience {
 					t.Errorf("the %s is down for %v: %v, %+v after %v", side, outage, err, result.Counts, time.Since(began))
 				}
 			})

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -82,7 +83,8 @@ func (l *passLab) call(ctx context.Context, c admincall.Call) error {
 }
 
 func (l *passLab) pass() Pass {
-	return Pass{Source: l.source, Store: l.client, Bucket: l.bucket, Versioned: l.versioning != metadata.Unversioned, Locked: l.locked, Parallel: 4}
+	return Pass{Source: l.source, Store: l.client, Bucket: l.bucket, Versioned: l.versioning != metadata.Unversioned, Locked: l.locked, Parallel: 4,
+		CheckDrained: func() error { return errors.New("it is another bucket") }}
 }
 
 // run makes a thorough pass, which must reach its end.
@@ -154,7 +156,7 @@ func sourceIDOf(o metadata.Object) string { return cmp.Or(o.SourceID, "null") }
 
 func (l *passLab) line(key, id string, modified time.Time, etag string, body []byte, parts []int, crc []byte, meta metadata.Meta) string {
 	if l.noPartSizes {
-		parts = make([]int, len(parts))
+		parts = make([]int, min(1, len(parts))) // they are too small to be cut
 	}
 	return fmt.Sprintf("%q %s %s %s %x %v %x %v %v %v %v %t",
 		key, id, modified.Format(time.RFC3339Nano), etag, body, parts, crc, meta.Headers, meta.User, meta.Tags, meta.Lock.Retention, isHeld(meta.Lock))

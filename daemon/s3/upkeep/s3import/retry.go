@@ -13,6 +13,13 @@ import (
 // patience is how long a call is repeated after its first failure.
 const patience = 2 * time.Minute
 
+// likelyDamage is a transient error that gets only briefPatience. Otherwise thousands of damaged versions would take days.
+type likelyDamage struct{ error }
+
+func (e likelyDamage) Unwrap() error { return e.error }
+
+const briefPatience = time.Second
+
 // Repeat calls the source or the store until that succeeds, fails with an error that is not transient, or has failed for the
 // patience.
 func Repeat(ctx context.Context, call func() error) error {
@@ -24,7 +31,11 @@ func Repeat(ctx context.Context, call func() error) error {
 		}
 		firstFailure = cmp.Or(firstFailure, time.Now())
 		pause = pace.NextPause(pause, 20*time.Millisecond, 5*time.Second)
-		if time.Since(firstFailure) > patience || !pace.Sleep(ctx, pause) {
+		limit := patience
+		if _, ok := errors.AsType[likelyDamage](err); ok {
+			limit = briefPatience
+		}
+		if time.Since(firstFailure) > limit || !pace.Sleep(ctx, pause) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 	}

@@ -3,11 +3,13 @@ package s3import
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
@@ -20,6 +22,9 @@ const maxSetting = 16 << 20
 type Source struct {
 	client   *s3client.Client
 	answered atomic.Bool // the source has answered once, so its address is right, and a later silence is transient
+	// hasDamage says that a version has stayed unreadable while the source worked. Then others get little patience.
+	hasDamage atomic.Bool
+	usual     http.Header // of its answer about the bucket, so none of these belongs to an object
 }
 
 // OpenSource sends no request yet. Without a bucket it is for the list of buckets. The caller must call Close.
@@ -45,7 +50,13 @@ func (s *Source) Explain(err error) error {
 
 // Get reads a document of XML, or into a *[]byte any document. It retries after transient failures. The key is "" for the bucket.
 func (s *Source) Get(ctx context.Context, key string, query url.Values, document any) error {
-	return Repeat(ctx, func() error { return s.getOnce(ctx, key, query, document) })
+	return Repeat(ctx, func() error {
+		err := s.getOnce(ctx, key, query, document)
+		if key != "" {
+			return s.ofVersion(err)
+		}
+		return err
+	})
 }
 
 func (s *Source) getOnce(ctx context.Context, key string, query url.Values, document any) error {
@@ -84,13 +95,43 @@ func AskAdmin(ctx context.Context, server s3client.Options, call string, query u
 	return answer, err
 }
 
-// isImporting reports whether the bucket is an unfinished import of a weedd. If the source refuses to say, it reports false.
-func (s *Source) isImporting(ctx context.Context) bool {
-	header, _ := fetch(ctx, func() (http.Header, error) {
-		header, err := s.client.Do(ctx, s3client.Request{Method: http.MethodHead}, nil)
-		return header, s.outcome(err)
-	})
-	return header.Get("X-Weedd-Importing") != ""
+// identify fails if the bucket is weedd's own copy, which the import would find complete. finished is when that copy was, or
+// zero. A source that refuses to say passes. It also sets usual.
+func (s *Source) identify(ctx context.Context, finished time.Time) error {
+	if _, err := s.document(ctx, "versioning"); err != nil { // only the answer to a GET can name the region
+		return fmt.Errorf("read its versioning: %w", s.Explain(err))
+	}
+	resp, err := s.Send(ctx, s3client.Request{Method: http.MethodHead})
+	if isTransient(err) {
+		return err
+	}
+	s.usual = refusalOf(err).Header
+	if err == nil {
+		resp.Body.Close()
+		s.usual = resp.Header
+	}
+	switch {
+	case s.usual.Get("X-Weedd-Importing") != "":
+		return errors.New("the source's bucket is itself being imported, so its address probably leads to this weedd; let it lead to the old server until the import is finished")
+	case s.usual.Get("X-Weedd-Imported") == finished.UTC().Format(time.RFC3339Nano):
+		return errors.New("the source's address now leads to this weedd; give --compare an address of the old server")
+	}
+	return nil
+}
+
+// checkAlive is called after a version could not be read. It tells a source that is down from one that has damaged versions.
+func (s *Source) checkAlive(ctx context.Context) error {
+	err := s.Get(ctx, "", url.Values{"list-type": {"2"}, "max-keys": {"1"}}, nil)
+	s.hasDamage.Store(err == nil)
+	return err
+}
+
+// ofVersion marks an error in reading a version, once the source is known to have damaged ones.
+func (s *Source) ofVersion(err error) error {
+	if isTransient(err) && s.hasDamage.Load() {
+		return likelyDamage{err}
+	}
+	return err
 }
 
 // versionQuery returns the query that selects a version at the source. pairs are the names and values of further parameters.

@@ -2,8 +2,8 @@ package s3import
 
 import (
 	"context"
-	"crypto/md5"
 	"fmt"
+	"hash"
 	"io"
 	"net/http"
 	"strings"
@@ -18,7 +18,7 @@ import (
 func (s *Source) open(ctx context.Context, method string, o *metadata.Object, header http.Header, query ...string) (*http.Response, error) {
 	resp, err := s.client.Send(ctx, s3client.Request{Method: method, Key: o.Key, Query: versionQuery(o, query...), Header: header})
 	if err = s.outcome(err); err != nil {
-		return nil, err
+		return nil, s.ofVersion(err)
 	}
 	modified, dateErr := http.ParseTime(resp.Header.Get("Last-Modified"))
 	isRewritten := !hasID(o) && dateErr == nil && modified.Sub(o.Modified).Abs() >= time.Second
@@ -45,6 +45,22 @@ func (s *Source) head(ctx context.Context, method string, o *metadata.Object, qu
 	return resp, err
 }
 
+// current returns the object that the source serves for a key, or nil if it has none, and the headers of that answer.
+func (s *Source) current(ctx context.Context, method, key string) (*metadata.Object, http.Header, error) {
+	resp, err := s.Send(ctx, s3client.Request{Method: method, Key: key})
+	switch refusal := refusalOf(err); {
+	case isMissing(err), isMarker(err):
+		return nil, refusal.Header, nil
+	case method == http.MethodHead && refusal.Status != 0 && !isTransient(err): // only a body has the code of the error
+		return s.current(ctx, http.MethodGet, key)
+	case err != nil:
+		return nil, nil, err
+	}
+	resp.Body.Close()
+	modified, _ := http.ParseTime(resp.Header.Get("Last-Modified")) // without a time it equals no version
+	return &metadata.Object{Key: key, ETag: unquoted(resp.Header.Get("Etag")), Size: resp.ContentLength, Modified: modified}, resp.Header, nil
+}
+
 // span is some bytes of a version.
 type span struct{ start, size int64 }
 
@@ -65,28 +81,32 @@ func (s *Source) read(ctx context.Context, o *metadata.Object, of span) (*downlo
 		resp.Body.Close()
 		return nil, &sourceError{error: fmt.Errorf("the source sends %d bytes in place of %d", resp.ContentLength, of.size)}
 	}
-	return &download{Response: resp, left: of.size}, nil
+	return &download{Response: resp, source: s, left: of.size}, nil
 }
 
-// digest returns the MD5 of a span. It retries after transient failures.
-func (s *Source) digest(ctx context.Context, o *metadata.Object, of span) ([md5.Size]byte, error) {
-	return fetch(ctx, func() (sum [md5.Size]byte, err error) {
+// digest returns the sums of a span. It retries after transient failures.
+func (s *Source) digest(ctx context.Context, o *metadata.Object, of span, algorithm string) (sums, error) {
+	return fetch(ctx, func() (sum sums, err error) {
 		d, err := s.read(ctx, o, of)
 		if err != nil {
 			return sum, err
 		}
 		defer d.Body.Close()
-		hash := md5.New()
-		_, err = io.Copy(hash, d)
-		return [md5.Size]byte(hash.Sum(nil)), err
+		summer := newSummer(algorithm)
+		_, err = io.Copy(summer, d)
+		return summer.sums(), err
 	})
 }
 
 // download reads the body of an answer. Its errors are the source's, and a body that ends early is one.
 type download struct {
 	*http.Response
-	left  int64
-	moved func(n int64) // may be nil
+	source *Source
+	left   int64
+	moved  func(n int64) // may be nil
+
+	hash      hash.Hash // see expect
+	wantedSum []byte
 }
 
 func (d *download) Read(p []byte) (int, error) {
@@ -95,11 +115,14 @@ func (d *download) Read(p []byte) (int, error) {
 	if d.moved != nil {
 		d.moved(int64(n))
 	}
+	if err := d.verify(p[:n]); err != nil {
+		return 0, err
+	}
 	if err == io.EOF && d.left != 0 {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil && err != io.EOF {
-		err = &sourceError{err, true}
+		err = d.source.ofVersion(&sourceError{err, true})
 	}
 	return n, err
 }

@@ -57,7 +57,7 @@ func (s *strays) forget(o *metadata.Object) { delete(s.waiting, refOf(o)) }
 
 // listedLate takes back a stray that the source has listed after all.
 func (s *strays) listedLate(o *metadata.Object) {
-	if s.isSettled(refOf(o)) && s.unlisted > 0 {
+	if s.isSettled(refOf(o)) && s.unlisted > 0 && !s.named[o.Key] {
 		s.unlisted--
 	}
 	s.forget(o)
@@ -89,7 +89,7 @@ func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 				s.start(ctx, &o, func() error { return s.remove(ctx, &o) })
 			case !hasEnded && len(all) > 1 && len(undecided) < maxUndecided:
 				undecided[refOf(&o)] = o
-			default:
+			case !s.named[key]:
 				s.unlisted++
 				s.example = o
 			}

@@ -1,0 +1,87 @@
+package s3import
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"weedd/volume"
+)
+
+const countCheck = "count"
+
+// census counts versions and delete markers that come by key.
+type census struct {
+	keys, versions int64
+	lastKey        string
+	newest         time.Time
+}
+
+func (c *census) add(key string, modified time.Time) {
+	c.versions++
+	if key != c.lastKey {
+		c.keys++
+	}
+	c.lastKey = key
+	if modified.After(c.newest) {
+		c.newest = modified
+	}
+}
+
+// usage is what MinIO has counted on its disks. It has the keys that no listing shows, but it lags by minutes or hours.
+type usage struct {
+	LastUpdate time.Time
+	Buckets    map[string]struct {
+		Keys     int64 `json:"objectsCount"`  // also those whose latest version is a delete marker
+		Versions int64 `json:"versionsCount"` // with the markers, but not with all null versions
+	} `json:"bucketsUsageInfo"`
+
+	err error // why it is not known
+}
+
+// askUsage returns nil for a source that is no MinIO.
+func (m *Import) askUsage(ctx context.Context) *usage {
+	if !m.isMinIO {
+		return nil
+	}
+	u := new(usage)
+	answer, err := AskAdmin(ctx, m.Server, "datausageinfo", nil)
+	if err == nil && json.Unmarshal(answer, u) != nil { // as if a proxy leads /minio/ to the console
+		err = errNotOffered
+	}
+	u.err = err
+	return u
+}
+
+// check compares MinIO's count of a bucket with what the import knows of.
+func (u *usage) check(b *Bucket, known census) Check {
+	c := Check{Name: countCheck, Bucket: b.Name, Outcome: NotRun}
+	if u == nil {
+		c.Detail = "only MinIO tells its own counts"
+		return c
+	}
+	if u.err != nil {
+		c.End(fmt.Errorf("MinIO does not tell its counts, which need the right admin:DataUsageInfo (%w)", u.err))
+		return c
+	}
+	const later = "; use --compare later, before you remove the source"
+	count, isCounted := u.Buckets[b.Name]
+	noun, theirs, ours := "key", count.Keys, known.keys
+	if count.Versions-known.versions > max(0, theirs-ours) {
+		noun, theirs, ours = "version", count.Versions, known.versions
+	}
+	c.Detail = fmt.Sprintf("MinIO counted %s at %s, and the import knows of %d", volume.Count(theirs, noun), u.LastUpdate.Format(time.RFC3339), ours)
+	switch {
+	case !isCounted:
+		c.Detail = "MinIO has not counted this bucket yet" + later
+	case theirs > ours+b.Removed:
+		c.Outcome = Differs
+		c.Detail += ". Either the others were deleted lately, or no listing shows them, as for keys below p/ while an object p exists. Before the finish, --keys FILE brings such keys"
+	case theirs != ours || known.newest.After(u.LastUpdate):
+		c.Detail += ", but the bucket has changed since" + later
+	default:
+		c.Outcome = Held
+	}
+	return c
+}

@@ -1,0 +1,283 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/daemon/s3/metadata"
+	"weedd/volume"
+)
+
+// secondPageSize differs from the size of a pass's pages, so that a fault at the end of a page hits other keys.
+const secondPageSize = "937"
+
+// listingCheck compares the current objects of both sides. A listing only tells it which keys to doubt. For each of these it asks
+// both sides, so a listing that drops, reorders or repeats entries raises no false alarm.
+type listingCheck struct {
+	*comparison
+	asking  *errgroup.Group
+	doubted string // the latest key
+	listed  census // of the source, after the finish
+	err     error  // that has ended the check early
+
+	page []metadata.Object // of weedd's current objects, as far as the source's listing has not reached them
+	next metadata.Page     // its Limit is 0 after the last
+
+	mu              sync.Mutex
+	check, writes   Check
+	tally           tally
+	leftOut, absent int64
+}
+
+// checkListing lists the source by the call that passes do not use. After the finish there is no pass, so it uses both calls,
+// and reports by the one that finds more.
+func (c *comparison) checkListing(ctx context.Context) *listingCheck {
+	byVersions := c.bucket.Versioning == metadata.Unversioned
+	first := c.listBy(ctx, byVersions)
+	if c.bucket.Import.IsOpen() {
+		return first
+	}
+	second := c.listBy(ctx, !byVersions)
+	listed := census{keys: max(first.listed.keys, second.listed.keys), versions: max(first.listed.versions, second.listed.versions)}
+	first.listed, second.listed = listed, listed
+	if IsNotOffered(first.err) || slices.Compare(second.gravity(), first.gravity()) > 0 {
+		return second
+	}
+	return first
+}
+
+// gravity returns how much the check has found of each kind, the worst first.
+func (l *listingCheck) gravity() []int64 {
+	var failures int64
+	if l.err != nil && !IsNotOffered(l.err) {
+		failures = 1
+	}
+	return []int64{l.writes.Differences, l.check.Differences, failures, l.absent}
+}
+
+func (l *listingCheck) results() []Check {
+	isOpen := l.bucket.Import.IsOpen()
+	l.check.Detail = volume.Count(l.bucket.Usage.Objects, "current object")
+	if l.leftOut > 0 {
+		l.check.Detail += fmt.Sprintf(", apart from %d that cannot come", l.leftOut)
+	}
+	if l.check.Differences > 0 && isOpen {
+		l.check.Detail = "repeat the import; if the same keys are missing then, the source's listing leaves them out, and --keys FILE brings them"
+	} else if l.check.Differences > 0 {
+		l.check.Detail = "no import can change a finished bucket; copy these with a client of S3"
+	}
+	l.check.End(l.err)
+	if isOpen {
+		return []Check{l.check}
+	}
+	if l.check.Outcome == Held && l.absent > 0 {
+		l.check.Outcome, l.check.Detail = NotRun, "weedd lacks objects of the source, and cannot tell whether clients have deleted them; see above"
+	}
+	if l.writes.Differences > 0 {
+		l.writes.Detail = "something still writes to the source; point it at weedd, and copy its objects with a client of S3"
+	}
+	l.writes.End(l.err)
+	l.writes.Failed = l.err != nil // nothing else would notice them
+	return []Check{l.check, l.writes}
+}
+
+func (c *comparison) listBy(ctx context.Context, byVersions bool) *listingCheck {
+	l := &listingCheck{comparison: c, next: metadata.Page{Limit: metadata.MaxPage}, tally: tally{tell: c.tell}}
+	l.check = Check{Name: "second listing", Bucket: c.bucket.Name}
+	l.writes = Check{Name: "later writes", Bucket: c.bucket.Name, Detail: "nothing has changed at the source since the finish"}
+	l.asking, ctx = errgroup.WithContext(ctx)
+	l.asking.SetLimit(l.Parallel)
+	err := l.listSource(ctx, byVersions)
+	if err == nil {
+		_, err = l.advance(ctx, "\xff") // after all keys
+	}
+	l.err = cmp.Or(l.asking.Wait(), err)
+	return l
+}
+
+func (l *listingCheck) listSource(ctx context.Context, byVersions bool) error {
+	query := url.Values{"encoding-type": {"url"}, "max-keys": {secondPageSize}}
+	if byVersions {
+		query.Set("versions", "")
+	} else {
+		query.Set("list-type", "2")
+	}
+	for isFirst := true; query != nil; isFirst = false {
+		p, err := fetch(ctx, func() (p page, err error) {
+			err = l.source.getOnce(ctx, "", query, &p)
+			return p, err
+		})
+		if err == nil && byVersions && p.XMLName.Local == "ListBucketResult" {
+			err = errNotOffered
+		}
+		if err != nil && isFirst {
+			return err
+		}
+		if err = cmp.Or(err, p.decodeEntries()); err != nil {
+			return fmt.Errorf("the listing was cut short: %v", err) // not wrapped, since the source does offer it
+		}
+		if query, err = p.nextQuery(query); err != nil {
+			return err
+		}
+		if err := l.comparePage(ctx, p.Entries, byVersions); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *listingCheck) comparePage(ctx context.Context, entries []entry, byVersions bool) error {
+	l.Progress.add(Counts{Versions: int64(len(entries))})
+	slices.SortStableFunc(entries, compareKeys)
+	for _, e := range entries {
+		if !l.bucket.Import.IsOpen() {
+			l.listed.add(e.Key, e.LastModified)
+		}
+		if e.isMarker() || byVersions && !e.IsLatest && cmp.Or(e.VersionID, "null") != "null" {
+			continue
+		}
+		stored, err := l.advance(ctx, e.Key)
+		if err != nil {
+			return err
+		}
+		if !isSameObject(stored, &metadata.Object{ETag: unquoted(e.ETag), Size: e.Size, Modified: e.LastModified}) {
+			l.doubt(ctx, e.Key)
+		}
+	}
+	return nil
+}
+
+// advance goes through weedd's objects up to a key, and returns its object, or nil. It doubts those before it.
+func (l *listingCheck) advance(ctx context.Context, key string) (*metadata.Object, error) {
+	for ctx.Err() == nil {
+		if len(l.page) == 0 && l.next.Limit > 0 {
+			answer, err := l.ask(ctx, metadata.Query{ListObjects: &l.next})
+			if err != nil {
+				return nil, err
+			}
+			l.page = answer.Objects
+			if !answer.More {
+				l.next.Limit = 0
+			}
+		}
+		if len(l.page) == 0 || l.page[0].Key > key {
+			return nil, nil
+		}
+		o := &l.page[0]
+		l.page, l.next.After = l.page[1:], o.Key
+		if o.Key == key {
+			return o, nil
+		}
+		if !l.isOfClient(o) {
+			l.doubt(ctx, o.Key)
+		}
+	}
+	return nil, ctx.Err()
+}
+
+func (c *comparison) ask(ctx context.Context, q metadata.Query) (metadata.Answer, error) {
+	q.Bucket = metadata.BucketRef{Name: c.bucket.Name, ID: c.bucket.ID}
+	return fetch(ctx, func() (metadata.Answer, error) { return c.Store.Ask(ctx, q) })
+}
+
+// isSameObject compares weedd's latest version of a key with the source's current object. Either may be nil.
+func isSameObject(stored, current *metadata.Object) bool {
+	if stored == nil || stored.DeleteMarker {
+		return current == nil
+	}
+	return current != nil && stored.ETag == current.ETag && stored.Size == current.Size && stored.Modified.Sub(current.Modified).Abs() < time.Second
+}
+
+func (l *listingCheck) doubt(ctx context.Context, key string) {
+	if key == l.doubted {
+		return
+	}
+	l.doubted = key
+	l.asking.Go(func() error {
+		if err := l.settle(ctx, key); err != nil {
+			return fmt.Errorf("cut short at %q: %v", key, err)
+		}
+		return nil
+	})
+}
+
+// settle asks both sides for a key, and notes how they differ.
+func (l *listingCheck) settle(ctx context.Context, key string) error {
+	answer, err := l.ask(ctx, metadata.Query{FindVersions: &[]metadata.VersionRef{{Key: key}}})
+	if err != nil {
+		return err
+	}
+	var stored *metadata.Object
+	if answer.Objects[0].Key != "" {
+		stored = &answer.Objects[0]
+	}
+	current, _, err := l.source.current(ctx, http.MethodHead, key)
+	if err == nil && isSameObject(stored, current) {
+		return nil
+	}
+	isOpen := l.bucket.Import.IsOpen()
+	isKept := l.bucket.Import.AddsOnly && stored != nil
+	mayBeLeftOut := isOpen && l.hasLeftOut || !isOpen && err != nil
+	isLeftOut := mayBeLeftOut && (isKept || l.source.cannotCome(ctx, key))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case isLeftOut:
+		l.leftOut++
+	case err != nil:
+		return err
+	case !isOpen:
+		l.judgeFinished(key, stored, current)
+	case current == nil:
+		l.differ(&l.check, Different, key, "the source does not serve it")
+	case stored == nil || stored.DeleteMarker:
+		l.differ(&l.check, Missing, key, "weedd lacks it")
+	default:
+		l.differ(&l.check, Different, key, "the source serves another version")
+	}
+	return nil
+}
+
+// judgeFinished decides which side has changed a key that differs.
+func (l *listingCheck) judgeFinished(key string, stored, current *metadata.Object) {
+	// By the source's clock. No object that has come was written during the quiet time.
+	finished := l.bucket.Import.Finished.Add(time.Until(l.source.client.Now()) - quietTime/2)
+	switch {
+	case current != nil && current.Modified.After(finished):
+		l.differ(&l.writes, Different, key, "written at the source at "+current.Modified.Format(time.RFC3339))
+	case stored == nil:
+		l.absent++
+		l.tally.note(Absent, current, "")
+	case l.isOfClient(stored):
+	case current == nil:
+		l.differ(&l.writes, Different, key, "deleted or expired at the source")
+	default:
+		l.differ(&l.check, Different, key, "the source serves another version")
+	}
+}
+
+func (l *listingCheck) differ(c *Check, kind Kind, key, how string) {
+	c.Differ("%s/%s: %s", l.bucket.Name, key, how)
+	if l.tell != nil {
+		l.tell(Finding{Kind: kind, Key: key})
+	}
+}
+
+// cannotCome reports whether no pass could bring the current object of a key.
+func (s *Source) cannotCome(ctx context.Context, key string) bool {
+	current, header, err := s.current(ctx, http.MethodGet, key)
+	if current == nil {
+		return kindOf(err) == CustomerKey || kindOf(err) == Archived || metadata.CheckKey(key) != nil
+	}
+	r, v := &run{Pass: Pass{Source: s}}, &version{Object: *current}
+	tags, _ := r.readTags(ctx, v) // without them it is taken for missing
+	return checkStorable(v) != nil || r.setMeta(v, header, tags) != nil
+}

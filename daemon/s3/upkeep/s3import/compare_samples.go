@@ -1,0 +1,119 @@
+package s3import
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"mime"
+	"net/http"
+	"slices"
+	"strings"
+
+	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/api/objects"
+	"weedd/daemon/s3/metadata"
+	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
+)
+
+// Writers wait during the finish, so only so many samples of a bucket are read, and of a large one only its end.
+const (
+	maxSamples     = 64
+	maxSampleBytes = 32 << 20
+)
+
+// shape is what may make a store treat a version differently from others.
+type shape struct {
+	algorithm                                       string
+	headers                                         int
+	isComposite, hasParts, isSealed, isOld, isEmpty bool
+	hasOddKey, hasUserMetadata                      bool
+}
+
+// samples has the smallest version of each shape.
+type samples map[shape]metadata.Object
+
+func (s samples) offer(o *metadata.Object) {
+	isOld := !o.Replaced.IsZero()
+	if o.DeleteMarker || isOld && o.SourceID == "" { // the source cannot be asked for it
+		return
+	}
+	its := shape{
+		algorithm: o.Checksum.Algorithm, isComposite: o.Checksum.Composite, hasParts: o.PartCount > 0, isSealed: o.Sealed, isOld: isOld,
+		isEmpty: o.Size == 0, hasOddKey: signature.EscapePath(o.Key) != o.Key, headers: len(o.Meta.Headers), hasUserMetadata: len(o.Meta.User) > 0,
+	}
+	if other, isKnown := s[its]; isKnown && o.Size < other.Size || !isKnown && len(s) < maxSamples {
+		s[its] = *o
+	}
+}
+
+// checkSamples downloads the samples from both sides, and compares what a client gets.
+func (c *comparison) checkSamples(ctx context.Context, chosen samples) Check {
+	check, compared := Check{Name: "samples", Bucket: c.bucket.Name}, 0
+	for _, o := range slices.SortedFunc(maps.Values(chosen), func(a, b metadata.Object) int { return compareOrder(&a, &b) }) {
+		difference, err := fetch(ctx, func() (string, error) { return c.compareSample(ctx, &o) })
+		switch kind := kindOf(err); {
+		case kind == Changed, kind == Archived: // the listings tell of that
+			continue
+		case errors.Is(err, bulkhttp.ErrUpgrade):
+			check.Outcome, check.Detail = NotRun, "it needs a master with weedd 0.6.0"
+			return check
+		case err != nil:
+			check.End(fmt.Errorf("cut short at %q: %v", o.Key, err))
+			return check
+		case difference != "":
+			check.Differ("%s/%s: %s", c.bucket.Name, o.Key, difference)
+		}
+		compared++
+	}
+	check.Detail = "the bytes, checksums and headers of " + volume.Count(compared, "version")
+	check.End(nil)
+	if compared == 0 {
+		check.Outcome, check.Detail = NotRun, "there is no object that both sides have"
+	}
+	return check
+}
+
+// compareSample returns how a version differs, or "".
+func (c *comparison) compareSample(ctx context.Context, o *metadata.Object) (string, error) {
+	start := max(0, o.Size-maxSampleBytes)
+	d, err := c.source.read(ctx, o, span{start, o.Size - start})
+	if err != nil {
+		return "", err
+	}
+	defer d.Body.Close()
+	theirs, ours := newSummer(""), newSummer(o.Checksum.Algorithm)
+	if _, err := io.Copy(theirs, d); err != nil {
+		return "", err
+	}
+	header, err := c.bucket.Download(ctx, ours, o, start)
+	switch stated := checksumOf(header); {
+	case err != nil:
+		return "", err
+	case ours.sums().md5 != theirs.sums().md5:
+		return "its bytes differ", nil
+	case stated.Sum != nil && !stated.Composite && !bytes.Equal(stated.Sum, ours.sums().checksum):
+		return "weedd's " + stated.Algorithm + " does not fit its bytes, so clients refuse it", nil
+	case unquoted(header.Get("Etag")) != o.ETag:
+		return "its ETag differs", nil
+	}
+	return c.compareHeaders(header, d.Header), nil
+}
+
+// compareHeaders leaves out the headers that a pass reports as dropped or recoded, and those of all the source's answers.
+func (c *comparison) compareHeaders(ours, theirs http.Header) string {
+	for _, name := range slices.Sorted(maps.Keys(theirs)) {
+		got, want := strings.Join(ours[name], ","), strings.Join(theirs[name], ",")
+		isOfServer := c.source.usual[name] != nil && name != "Content-Type"
+		if !objects.IsMetaHeader(name) || isOfServer || want == "" || isRecoded(name, want) {
+			continue
+		}
+		if got != want && got != mime.BEncoding.Encode("UTF-8", want) {
+			return "its header " + name + " differs"
+		}
+	}
+	return ""
+}

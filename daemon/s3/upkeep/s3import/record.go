@@ -1,0 +1,143 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/volume"
+)
+
+// record is what weedd keeps of the runs for a bucket, so that the last report has what the earlier ones found.
+// Later releases read it, so no field may change its name.
+type record struct {
+	IsWhole  bool       `json:"whole"` // the latest pass has reached its end
+	Findings []Findings `json:"findings,omitempty"`
+	Problems []Check    `json:"problems,omitempty"` // of the latest attempt to finish
+}
+
+// encode leaves out examples until the record fits.
+func (r record) encode() string {
+	r.Findings, r.Problems = slices.Clone(r.Findings), slices.Clone(r.Problems)
+	for keep := maxExamples; ; keep /= 2 {
+		for i, f := range r.Findings {
+			r.Findings[i].Examples = f.Examples[:min(keep, len(f.Examples))]
+		}
+		for i, c := range r.Problems {
+			r.Problems[i].Examples = c.Examples[:min(keep, len(c.Examples))]
+		}
+		text, _ := json.Marshal(r) // it has only strings and numbers
+		if len(text) <= metadata.MaxImportRecord || keep == 0 {
+			return string(text)
+		}
+	}
+}
+
+// save stores the record of a bucket, unless weedd has that already, or a master is too old for it.
+func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWhole bool) error {
+	text := record{isWhole, findings, b.problems}.encode()
+	if text == b.saved {
+		return nil
+	}
+	err := Repeat(ctx, func() error { return b.stored.SaveRecord(ctx, text) })
+	m.keepsNoRecord = errors.Is(err, admincall.ErrOlderMaster)
+	if err != nil && !m.keepsNoRecord {
+		return err
+	}
+	b.saved, b.isWhole = text, isWhole
+	return nil
+}
+
+// lastSaveTime is how long an interrupted run tries to save its findings.
+const lastSaveTime = 3 * time.Second
+
+// runRecorded makes a pass that changes the bucket. Until its end the record says that it is not whole, in case the command
+// is killed. A further pass that finds nothing to do leaves the record alone, since Ctrl-C is how --follow ends.
+func (m *Import) runRecorded(ctx context.Context, b *Bucket, p Pass, round Round) (Counts, error) {
+	p.Checkpoint = func(found []Findings) error { return m.save(ctx, b, withFindings(b.Findings, found), false) }
+	err := m.recall(ctx, b)
+	if err == nil && !b.isMeasured {
+		err = p.Checkpoint(nil)
+	}
+	if err != nil {
+		return Counts{}, err
+	}
+	p.Source.hasDamage.Store(b.Count(Failed) > 0)
+	result, err := p.Run(ctx)
+	b.record(result, round, err == nil)
+	if ctx.Err() == nil {
+		return result.Counts, cmp.Or(err, m.save(ctx, b, b.Findings, err == nil))
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSaveTime)
+	defer cancel()
+	return result.Counts, cmp.Or(err, m.save(last, b, b.Findings, err == nil || b.isWhole))
+}
+
+// recall adds what earlier runs have found to the bucket, once.
+func (m *Import) recall(ctx context.Context, b *Bucket) (err error) {
+	if b.isRecalled {
+		return nil
+	}
+	b.saved, err = fetch(ctx, func() (string, error) { return m.Store.ImportRecord(ctx, b.Name) })
+	var r record
+	if err == nil && b.saved != "" {
+		err = json.Unmarshal([]byte(b.saved), &r)
+	}
+	if err != nil {
+		return fmt.Errorf("read what earlier runs have found in bucket %s: %w", b.Name, err)
+	}
+	b.isRecalled, b.isWhole, b.problems = true, r.IsWhole, r.Problems
+	for _, f := range r.Findings {
+		if b.Count(f.Kind) == 0 {
+			b.Findings = append(b.Findings, f)
+			b.add(f.Kind.counts(f.Count))
+		}
+	}
+	return nil
+}
+
+// Recall gives each bucket whose import has begun what earlier runs have found.
+func (m *Import) Recall(ctx context.Context) error {
+	for _, b := range m.Buckets {
+		if b.State != Importing && b.State != Finished {
+			continue
+		}
+		if err := m.recall(ctx, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// EarlierChecks judges the buckets in a state without the source, by what Recall has found.
+func (m *Import) EarlierChecks(state State) (checks []Check) {
+	for _, b := range m.Buckets {
+		if b.State == state {
+			checks = append(append(checks, b.checkEarlierRuns()), b.problems...)
+		}
+	}
+	return checks
+}
+
+func (b *Bucket) checkEarlierRuns() Check {
+	c := Check{Name: "earlier runs", Bucket: b.Name, Outcome: NotRun}
+	switch missing := b.Left + b.Unsettled; {
+	case b.saved == "" && b.needsRecord:
+		c.Failed, c.Detail = true, "nothing shows that a pass has reached its end, so any number of versions may be missing"
+	case b.saved == "":
+		c.Detail = "weedd 0.5.0 has kept no record of them; see their reports"
+	case !b.isWhole:
+		c.Failed, c.Detail = true, "the last pass did not reach its end, so any number of versions may be missing"
+	case missing > 0:
+		c.Outcome, c.Detail = Differs, "the last pass could not bring "+volume.Count(missing, "version")
+	default:
+		c.Outcome, c.Detail = Held, "the last pass has brought all that the source listed then"
+	}
+	return c
+}
