@@ -2,6 +2,7 @@ package daemontest_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"weedd/daemon/tests/daemontest"
@@ -14,7 +15,8 @@ func TestAComparisonChangesNothingAndTellsOfAForgottenJob(t *testing.T) {
 		m.admin(0, "key set app --all-buckets own")
 		m.imports(1, "--compare", "differs: versions of logs: weedd lacks this bucket")
 		m.imports(2, "--keys "+m.operatorsFile("uploads/a"), "the source has no bucket uploads")
-		m.imports(0, "--keys "+m.operatorsFile("logs/typo"), "the source does not have them", "logs/typo")
+		inUTF16 := "\xff\xfe" + strings.Join(strings.Split("logs/typo\r\n", ""), "\x00") + "\x00"
+		m.imports(0, "--keys "+m.operatorsFile(inUTF16), "the source does not have them", "logs/typo")
 		m.imports(0, "--compare", "held: second listing of logs", "held: samples of vault", "not run: count of logs")
 		m.old.s3("PUT", "/logs/last", "a line")
 		m.imports(1, "--compare --list", "differs: second listing of logs", "missing: logs/last")

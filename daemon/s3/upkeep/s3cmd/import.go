@@ -1,11 +1,11 @@
 package s3cmd
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +15,7 @@ import (
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/targets/s3client"
 	"weedd/daemon/s3/upkeep/s3import"
+	"weedd/volume/base/textfile"
 )
 
 const importHelp = `Copy all buckets of MinIO or another S3, or only those that you name: their settings, and
@@ -131,12 +132,11 @@ func (o *importOptions) prepare(cmd *cobra.Command, address string, buckets []st
 }
 
 func readNamedKeys(path string) (map[string][]string, error) {
-	file, err := os.Open(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
-	return s3import.ReadKeys(file)
+	return s3import.ReadKeys(bytes.NewReader(text))
 }
 
 // regionFrom returns what names the source's region, if anything does.

@@ -116,7 +116,7 @@ func detailsOf(b *s3import.Bucket) (lines []string) {
 	}
 	addRetentions := func(mode metadata.LockMode, r s3import.Retentions) {
 		if r.Versions > 0 {
-			add("the longest retention lasts until %s, in the mode %s (%s)", r.Until.Format(time.RFC3339), mode, volume.Count(r.Versions, "version"))
+			add("%s retained, the longest until %s, in the mode %s", volume.Count(r.Versions, "version"), r.Until.Format(time.RFC3339), mode)
 		}
 	}
 	addRetentions(metadata.Compliance, b.Compliance)

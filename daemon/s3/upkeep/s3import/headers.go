@@ -12,7 +12,7 @@ import (
 
 // transportHeaders begin the names of the headers that servers and proxies add, and of those that come by other means.
 var transportHeaders = strings.Fields(`Accept-Ranges Access-Control- Age Connection Content-Length Content-Md5 Content-Range Date Etag
-	Keep-Alive Last-Modified Seaweed- Server Transfer-Encoding Vary Via X-Amz- X-Cache X-Rgw- X-Seaweed X-Weedd-`)
+	Keep-Alive Last-Modified Seaweed- Server Transfer-Encoding Vary Via X-Amz- X-Cache X-Minio-Compressed X-Rgw- X-Seaweed X-Weedd-`)
 
 // otherHeaders names the headers of a version that weedd does not return as the source does.
 func (s *Source) otherHeaders(header http.Header) string {

@@ -20,7 +20,7 @@ import (
 func ReadKeys(r io.Reader) (map[string][]string, error) {
 	keys, lines := map[string][]string{}, bufio.NewScanner(r)
 	for number := 1; lines.Scan(); number++ {
-		line := strings.TrimPrefix(lines.Text(), "\uFEFF")
+		line := lines.Text()
 		if line == "" {
 			continue
 		}

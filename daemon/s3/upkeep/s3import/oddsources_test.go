@@ -158,7 +158,7 @@ func TestRegionThatDoesNotFitIsNamedWithItsOrigin(t *testing.T) {
 }
 
 func TestReadKeys(t *testing.T) {
-	keys, err := ReadKeys(strings.NewReader("\uFEFFapp/p/1\r\n\ns3://app/a b \n\"logs/a\\nb\""))
+	keys, err := ReadKeys(strings.NewReader("app/p/1\r\n\ns3://app/a b \n\"logs/a\\nb\""))
 	if got := fmt.Sprintf("%q", keys); err != nil || got != `map["app":["p/1" "a b "] "logs":["a\nb"]]` {
 		t.Error(got, err)
 	}
