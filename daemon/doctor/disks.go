@@ -16,9 +16,10 @@ type Dir struct {
 	Key  string `json:"-"` // configuration key
 	Home bool   `json:"-"` // the node's data directory: its id, and the decisions of the masters
 
-	Silent  bool   `json:"-"`               // it did not answer in time
-	Err     string `json:"err,omitempty"`   // why it could not be examined
-	Above   string `json:"above,omitempty"` // if the directory is missing: its nearest existing parent
+	Silent  bool   `json:"-"`                // it did not answer in time
+	Err     string `json:"err,omitempty"`    // why it could not be examined
+	Broken  bool   `json:"broken,omitempty"` // Err is a fault of the disk
+	Above   string `json:"above,omitempty"`  // if the directory is missing: its nearest existing parent
 	Marker  bool   `json:"marker,omitempty"`
 	Lost    bool   `json:"-"` // it was in use, but its marker is missing
 	Volumes int    `json:"volumes,omitempty"`
@@ -33,6 +34,8 @@ type Dir struct {
 	Free     uint64   `json:"free,omitempty"`
 	ReadOnly bool     `json:"read_only,omitempty"`
 	Errors   int      `json:"errors,omitempty"` // errors counted by the kernel in this file system
+
+	Forbidden string `json:"forbidden,omitempty"` // why the daemon cannot read one of its files
 
 	Denied bool            `json:"denied,omitempty"` // this user may not write there
 	Syncs  []time.Duration `json:"syncs,omitempty"`  // durations of fsyncs, shortest first
@@ -69,12 +72,16 @@ func checkDirectories(f Facts, found *findings) {
 		switch {
 		case d.Silent:
 			found.fail(fmt.Sprintf("%s (%s) does not answer: its disk or file server hangs", d.Path, d.Key), "check the kernel log: sudo dmesg | tail")
+		case d.Broken:
+			found.fail(fmt.Sprintf("%s (%s) cannot be used: %s", d.Path, d.Key, d.Err), "check the kernel log: sudo dmesg | tail")
 		case d.Err != "":
 			found.unchecked(d.Err, "sudo weedd doctor")
 		case d.Lost:
 			found.fail(fmt.Sprintf("%s (%s) was in use, but its marker file is missing: its disk is probably not mounted", d.Path, d.Key), "mount it: findmnt --fstab shows what belongs where")
 		case d.ReadOnly:
 			found.fail(fmt.Sprintf("%s (%s) is read-only: %s was mounted that way, or remounted after an error", d.Path, d.Key, d.Mount), "see why: sudo dmesg | grep -i error; then: mount -o remount,rw "+d.Mount)
+		case d.Forbidden != "":
+			found.warn("the daemon must read all its files, but "+d.Forbidden, "give them to its user with chown -R, and restart weedd")
 		case d.Denied:
 			found.unchecked(fmt.Sprintf("whether %s is writable, and how fast: this user may not write there", d.Path), "sudo weedd doctor")
 		}

@@ -115,6 +115,7 @@ func TestFindings(t *testing.T) {
 		"disk that both find bad": {func(f *Facts) {
 			f.Self.Disks, f.Dirs[0].Lost = []string{"/srv/1 cannot be used: it fails"}, true
 		}, fail, "not mounted", "findmnt"},
+		"dead disk":            {disk(func(d *Dir) { d.Err, d.Broken = "input/output error", true }), fail, "cannot be used", "dmesg"},
 		"disk not mounted":     {disk(func(d *Dir) { d.Lost = true }), fail, "not mounted", "findmnt"},
 		"disk read-only":       {disk(func(d *Dir) { d.ReadOnly = true }), fail, "is read-only", "remount,rw /srv/1"},
 		"disk of another user": {disk(func(d *Dir) { d.Denied = true }), info, "may not write", "sudo"},

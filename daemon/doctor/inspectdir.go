@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"weedd/daemon/datadir"
 	"weedd/volume/base/vfs"
 )
 
@@ -41,11 +42,11 @@ func InspectDir(path, marker string) Dir {
 		at, err = filepath.EvalSymlinks(at)
 	}
 	if err != nil {
-		d.Err = err.Error()
+		d.note(err)
 		return d
 	}
 	if err := d.inspectMount(at); err != nil {
-		d.Err = err.Error()
+		d.note(err)
 		return d
 	}
 	if d.Above == "" {
@@ -57,7 +58,30 @@ func InspectDir(path, marker string) Dir {
 	if !d.ReadOnly {
 		d.probeWrites(at)
 	}
+	if d.Above == "" && !d.Denied {
+		d.Forbidden = findForbidden(at, marker)
+	}
 	return d
+}
+
+// daemonFiles are the patterns of what a daemon reads in its directories. Other programs may have files there too.
+var daemonFiles = []string{"raft", "raft/*", "raft/*/*/*", "names", "names/*/*", "names/*/*/*", "*.dat", "*.idx", "*.wcopy", "volumes/*.*"}
+
+// findForbidden describes a file in dir that the daemon's user may not read; "" if there is none.
+func findForbidden(dir, marker string) string {
+	first := filepath.Join(dir, marker) // it belongs to that user
+	if _, err := os.Stat(first); err != nil {
+		first = filepath.Join(dir, datadir.NodeFile)
+	}
+	for _, pattern := range daemonFiles {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+		for _, name := range names {
+			if err := checkAccess(filepath.Join(dir, name), unix.R_OK, first); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err.Error()
+			}
+		}
+	}
+	return ""
 }
 
 // inspectMount fills in the facts about the file system.
@@ -103,7 +127,7 @@ func (d *Dir) probeWrites(at string) {
 	if err != nil {
 		d.Denied = errors.Is(err, fs.ErrPermission)
 		if !d.Denied && !errors.Is(err, unix.ENOSPC) {
-			d.Err = err.Error()
+			d.note(err)
 		}
 		return
 	}
@@ -111,7 +135,7 @@ func (d *Dir) probeWrites(at string) {
 	f.Close()
 	file, err := vfs.OS{}.OpenFile(f.Name(), os.O_RDWR)
 	if err != nil {
-		d.Err = err.Error()
+		d.note(err)
 		return
 	}
 	defer file.Close()
@@ -131,7 +155,7 @@ func (d *Dir) probeWrites(at string) {
 	}
 	slices.Sort(d.Syncs)
 	if err != nil && !errors.Is(err, unix.ENOSPC) {
-		d.Err = err.Error()
+		d.note(err)
 		return
 	}
 	if err := file.Punch(0, probeHole); err != nil {
@@ -148,3 +172,6 @@ func (d *Dir) probeWrites(at string) {
 		lock.Close()
 	}
 }
+
+// note records the error that ends the examination.
+func (d *Dir) note(err error) { d.Err, d.Broken = err.Error(), errors.Is(err, unix.EIO) }
