@@ -42,6 +42,9 @@ var ErrNoSupervisor = errors.New("no weedd with the key disks runs here")
 // Call sends a request. A refusal is an error, and the answer is valid all the same.
 func Call(ctx context.Context, masterPort int, r Request) (a Answer, err error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", Socket(masterPort))
+	if errors.Is(err, context.Canceled) {
+		return a, err
+	}
 	if err != nil {
 		return a, fmt.Errorf("%w with master.http on port %d", ErrNoSupervisor, masterPort)
 	}

@@ -42,10 +42,25 @@ run the command again.` + diskHelp,
 	return cmd
 }
 
+// checkExamined refuses a path of which weedd cannot tell whether it has data.
+func checkExamined(disks []cluster.HostDisk, path string) error {
+	i := slices.IndexFunc(disks, func(d cluster.HostDisk) bool { return d.Path == path })
+	if i < 0 {
+		return fmt.Errorf("weedd has not looked at %s; mount the disk at a free path of the key disks, or of the command line of weedd server, and run this again once weedd disk list shows it", path)
+	}
+	if d := disks[i]; slices.Contains([]cluster.DiskState{cluster.DiskFailing, cluster.DiskHanging, cluster.DiskDead, cluster.DiskMissing}, d.State) {
+		return errors.New(d.Fault())
+	}
+	return nil
+}
+
 // rescue takes the copies at path that the leader names. One that cannot be taken does not hold up the others.
 func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesAny bool) error {
 	a, err := o.call(cmd.Context(), diskset.Request{})
 	if err != nil {
+		return err
+	}
+	if err := checkExamined(a.Disks, path); err != nil {
 		return err
 	}
 	// A second rescue would delete the unfinished files of this one. The socket is a lock that ends with the process, and is on no disk.

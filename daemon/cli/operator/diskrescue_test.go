@@ -55,7 +55,19 @@ func TestOnlyOneRescueRunsAtATime(t *testing.T) {
 	m.Addr = master.Listener.Addr().String()
 	master.Start()
 	defer master.Close()
-	startSupervisor(t, &m, func(diskset.Request) diskset.Answer { return diskset.Answer{HostDisks: cluster.HostDisks{Set: m.Addr}} })
+	startSupervisor(t, &m, func(diskset.Request) diskset.Answer {
+		return diskset.Answer{HostDisks: cluster.HostDisks{Set: m.Addr, Disks: []cluster.HostDisk{{Path: "/old", State: cluster.DiskReplaced}}}}
+	})
 	want("is not known to have data")
 	want("is not known to have data")
+}
+
+func TestARescueDoesNotDismissADiskThatItHasNotRead(t *testing.T) {
+	t.Parallel()
+	disks := []cluster.HostDisk{{Path: "/closed", State: cluster.DiskFailing, Why: "permission denied"}}
+	for path, want := range map[string]string{"/closed": "permission denied", "/elsewhere": "mount the disk at a free path"} {
+		if err := checkExamined(disks, path); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", path, err, want)
+		}
+	}
 }
