@@ -294,6 +294,10 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name
 	if t := problemType(p.Type); t == nodeDown || t == masterDown { // not again under each volume
 		p = withFirstStep(p, cluster.CheckNotRunning)
 	}
+	hasMaster := slices.ContainsFunc(a.view.Masters, func(m cluster.ViewMaster) bool { return hostOf(m.Address) == hostOf(address) })
+	if problemType(p.Type) == nodeDown && !hasMaster && slices.Contains(a.observed.Waived, id) { // limit 2
+		p.First += cluster.Then + "weedd recover has given that host up, so move raft out of its data directory, if that has one"
+	}
 	return withCommand(p, address, startCommand)
 }
 

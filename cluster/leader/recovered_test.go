@@ -58,3 +58,12 @@ func TestAPromotionEndsTheWaitOfACopyThatWasCatchingUp(t *testing.T) {
 		}
 	})
 }
+
+func TestAHostThatWasGivenUpIsNotToBeStartedWithItsMaster(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 1, "a", "b")
+		l.kill("b")
+		l.recoverWithout("b")
+		l.sees("raft must go first", advises("move raft out of its data directory"))
+	})
+}
