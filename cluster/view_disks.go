@@ -112,6 +112,7 @@ var adviceForDisks = []string{
 	"stop weedd on their hosts,", "unmount their disks with umount -l,",
 	"start weedd on them again", "mount them again",
 	"stop weedd on the nodes that have a copy,", "unmount the disks that have a copy with umount -l,",
+	"that weedd doctor shows on its host", "that weedd doctor or the log shows",
 	"one host down", "one dead disk",
 	"volume servers that share a host", "one disk",
 	"start the masters that are down", "bring back the disks that are out of use",

@@ -294,8 +294,7 @@ func (g *Group) openState(logger hclog.Logger) (_ *Stores, shut func() error, er
 		g.noteUnusableState(errWillRejoin(err))
 		return openStores(g.dir, logger)
 	default:
-		g.noteUnusableState(fmt.Errorf("its raft state cannot be read (%w): it cannot act as a master; "+
-			"replace the disk, and see weedd recover if no other master is left", err))
+		g.noteUnusableState(fmt.Errorf("its raft state cannot be read (%w): it cannot act as a master; %s", err, remedyFor(err, g.dir)))
 		none := raft.NewInmemStore()
 		return &Stores{Logs: none, Stable: none, Snapshots: raft.NewInmemSnapshotStore()}, func() error { return nil }, nil
 	}
@@ -330,6 +329,17 @@ func (g *Group) useStores(stores Stores) (_ *Stores, shut func() error, err erro
 	stores.Snapshots = checkpointStore{machine: machine, history: g.disk.history, hangUp: func() { g.transport.stream.dropIncoming() }}
 	return &stores, machine.Close, nil
 }
+
+// remedyFor advises on a directory that cannot be read.
+func remedyFor(err error, dir string) string {
+	if errors.Is(err, os.ErrPermission) {
+		return fmt.Sprintf("run `chown -R %d:%d %s` as root, and restart weedd", os.Getuid(), os.Getgid(), volume.ShellQuote(dir))
+	}
+	return "replace the disk, and see weedd recover if no other master is left"
+}
+
+// IsDamaged reports whether the cause of StateError is damage, of which Recover may read a part.
+func (g *Group) IsDamaged() bool { return isDamage(g.StateError()) }
 
 func errWillRejoin(damage error) error {
 	return fmt.Errorf("its raft state is damaged (%w): it will rejoin the other masters as a new member once they have a leader; "+

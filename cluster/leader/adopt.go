@@ -222,8 +222,11 @@ func changedFilesProblems(volumes []placement.Volume, hasS3 bool) []cluster.View
 
 const saveChangedFiles = "if no other copy replaces a changed one, save its files with weedd volume export; limit 17 in LIMITS.md says when it can be used again"
 
-// adviseOnChangedFiles puts a step before all advice to give up a volume, while one may have a changed copy that can still be read.
-func adviseOnChangedFiles(problems []cluster.ViewProblem) {
+// adviseOnUnusedFiles puts a step before all advice to give up a volume, while one may have a copy that was changed, or could not be opened.
+func adviseOnUnusedFiles(problems []cluster.ViewProblem) {
+	if slices.ContainsFunc(problems, func(p cluster.ViewProblem) bool { return problemType(p.Type) == filesUnusable }) {
+		precedeGivingUp(problems, "the files that are set aside may have this data, so first remove that cause if you can")
+	}
 	if slices.ContainsFunc(problems, func(p cluster.ViewProblem) bool { return problemType(p.Type) == filesChanged }) {
 		precedeGivingUp(problems, saveChangedFiles)
 	}

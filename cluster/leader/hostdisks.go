@@ -55,6 +55,9 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		if d.IsMember() && d.State == cluster.DiskReadOnly {
 			replaceGivingUp(others, "disk "+d.Path+" can be read, and may have this data; first bring it back, or replace it and keep it mounted at a free path")
 		}
+		if isUnexamined(d) {
+			replaceGivingUp(others, d.Path+" cannot be read, but may have this data; first remove that cause, or unmount it")
+		}
 		switch {
 		case d.IsFaulty():
 			problems = append(problems, faultyDiskProblem(v, d, slices.ContainsFunc(others, isUnreadable)))
@@ -169,6 +172,8 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 		return withFirstStep(p, "keep its files while the store may lack data; %s", howToExport(d))
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
 		return withFirstStep(p, "unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
+	case isUnexamined(d) && mayBeNeeded:
+		return p // it names the cause
 	case d.State != cluster.DiskBlank:
 		return withFirstStep(p, "unmount it")
 	case d.Unfit != "":
@@ -179,6 +184,11 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 		return withReplaceCommand(v, p, d.Path)
 	}
 	return withCommand(p, remoteDiskHost(v), "weedd disk add", d.Path)
+}
+
+// isUnexamined reports whether weedd cannot tell what a further disk has, as when its files belong to another user.
+func isUnexamined(d cluster.HostDisk) bool {
+	return !d.IsMember() && (d.State == cluster.DiskFailing || d.State == cluster.DiskHanging)
 }
 
 func isOldClone(v *cluster.View, path string) bool {

@@ -234,6 +234,18 @@ func TestNoVolumeIsToBeForgottenWhileAFaultyDiskCanBeRead(t *testing.T) {
 	})
 }
 
+func TestNoVolumeIsToBeForgottenWhileAFurtherDiskCannotBeRead(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l, _ := withLostVolume(t)
+		l.changeDisks(func(h *cluster.HostDisks) {
+			h.Disks = append(h.Disks, cluster.HostDisk{Path: "/mnt/old", State: cluster.DiskFailing, Why: "permission denied"})
+		})
+		l.sees("the disk comes first", func(all []cluster.ViewProblem) bool {
+			return advises("/mnt/old cannot be read")(all) && !advises("weedd forget")(all)
+		})
+	})
+}
+
 func advises(text string) func([]cluster.ViewProblem) bool {
 	return func(all []cluster.ViewProblem) bool {
 		return slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return strings.Contains(p.First+p.Command, text) })

@@ -123,7 +123,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted.singleHost)
 	v.OutOfReach = adv.findOutOfReach(troubled)
 	adviseOnOutOfReach(&v)
-	adviseOnChangedFiles(v.Problems)
+	adviseOnUnusedFiles(v.Problems)
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())
 	v.NameData(t.opt.DataToName)

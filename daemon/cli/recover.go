@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
+	"weedd/cluster/consensus"
 	"weedd/daemon"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/operator"
@@ -245,6 +246,9 @@ func previewRecovery(fs vfs.FS, cfg config.Config, o daemon.RecoverOptions) (str
 	text := "nothing was changed; with --yes, " + describeRecoveredMetadata(*r)
 	if !o.MetadataOnly {
 		text += "  which objects will lack their bytes cannot be known beforehand; weedd status reports them afterwards\n"
+	}
+	if !o.MetadataOnly && !consensus.IsIntact(filepath.Join(cfg.Data, datadir.RaftDir)) {
+		text += "  the directory raft is damaged; if none of it can be read, the recovery fails, and says how to go on\n"
 	}
 	return text, nil
 }

@@ -63,8 +63,9 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	switch lost := m.genesis.Load().Leaderless(); {
 	case m.group.StateError() != nil:
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: "master " + self.MasterHTTP + " has no raft state: " + m.group.StateError().Error()}}
-		if v.Disks == nil && !slices.ContainsFunc(m.seen.all(), func(n cluster.Node) bool { return n.ID != m.self && n.MasterHTTP != "" }) {
-			v.Problems[0].First = "this master knows of no other, so stop weedd, and continue with what can be read (see weedd recover --help)"
+		isOtherMaster := func(n cluster.Node) bool { return n.ID != m.self && n.MasterHTTP != "" }
+		if m.group.IsDamaged() && v.Disks == nil && !slices.ContainsFunc(m.seen.all(), isOtherMaster) {
+			v.Problems[0].First = "this master knows of no other; if a recovery has found that nothing can be read, run weedd takeover; otherwise stop weedd (see weedd recover --help)"
 			v.Problems[0].Command = "weedd recover"
 		}
 		v.Problems = append(v.Problems, damagedDiskProblems(v)...)

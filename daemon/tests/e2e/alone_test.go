@@ -110,6 +110,21 @@ func mendingAlone(t *testing.T, binary string) {
 	typed("weedd doctor --verbose | grep '^good *ports$'", 0, "this checks the store of process")
 
 	p.stop()
+	p.logs.Expect("volume is set aside")
+	typed("cd '/tmp/my store' && chown root: *.dat weedd-server/raft/raft.db", 0, "")
+	p.start()
+	denied := p.told("raft.db: permission denied", "chown").What
+	p.isNotTold("weedd recover")
+	typed("weedd doctor | grep 'must read all its files'", 0, "raft.db")
+	p.stop()
+	typed(strings.Split(denied, "`")[1], 0, "")
+	p.start()
+	p.told("the files that are set aside may have this data")
+	p.stop()
+	typed("chown -R 9333:9333 '/tmp/my store'", 0, "")
+	p.startWhole()
+
+	p.stop()
 	typed("weedd recover --yes", 2, "--data")
 	typed("weedd recover --yes --data /tmp", 2, "not the directory of a master")
 	typed("weedd recover --yes --data '/tmp/my store'", 0, "only master")
@@ -123,6 +138,7 @@ func mendingAlone(t *testing.T, binary string) {
 	p.start()
 	recovery := p.told("its raft state is damaged", "weedd recover --data").Command
 	p.stop()
+	typed(recovery, 2, "the directory raft is damaged")
 	typed(recovery+" --yes", 1, "start weedd, and run weedd takeover")
 	p.start()
 	p.told("its raft state is damaged")

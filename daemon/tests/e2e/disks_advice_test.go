@@ -72,6 +72,7 @@ var adviceElsewhere = map[string]string{
 	"%s is an old clone, so put":                   "TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord",
 	" is an old clone, and lacks the latest":       "TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord",
 	" can be read, and may have this data":         "TestNoVolumeIsToBeForgottenWhileAFaultyDiskCanBeRead",
+	" cannot be read, but may have this data":      "TestNoVolumeIsToBeForgottenWhileAFurtherDiskCannotBeRead",
 	"if the command refuses, add --force":          "TestADiskWithTheLastCopyIsNotToBeRemoved",
 	"first bring back or replace each faulty disk": "TestWhatAFormerDiskIsNeededFor",
 	"keep %s: it has files from before":            "TestAFormerWholeCopyIsNamedBeforeItsShardsAreForgotten",
