@@ -62,7 +62,8 @@ func (s *settings) noteNewAccess(allows bool) {
 		s.note("It %s", minioiam.ProxyWarning)
 	}
 	if s.isMinIO && allows {
-		s.note("What it allows to everybody, weedd also allows to all keys. MinIO allows it only to anonymous requests.")
+		s.note("What it allows to everybody, weedd also allows to all keys. MinIO allows it only to anonymous requests. " +
+			"Here s3:* also lets everybody set CORS rules and a web site, and s3:GetObject does not cover old versions.")
 	}
 }
 

@@ -244,10 +244,12 @@ func nameFor(name string) string {
 
 // noteStrangers reports the policies that are attached to users and groups of an identity provider.
 func (e *Export) noteStrangers(a *assets) {
-	users, groups := maps.Clone(a.userPolicies), maps.Clone(a.groupPolicies)
+	users, groups := maps.Clone(a.userPolicies), map[string]mapping{}
+	maps.Copy(groups, a.groupPolicies)
+	maps.Copy(groups, a.stsGroups) // older releases repeat their own groups there
 	maps.DeleteFunc(users, func(name string, _ mapping) bool { return a.users[name] != user{} })
 	maps.DeleteFunc(groups, func(name string, _ mapping) bool { return a.groups[name].Status != "" })
-	for _, mappings := range []map[string]mapping{users, groups, a.stsUsers, a.stsGroups} {
+	for _, mappings := range []map[string]mapping{users, groups, a.stsUsers} {
 		for _, name := range sortedNames(mappings) {
 			e.note(fmt.Sprintf("%q has the policies %q, but gets no key, since it signs in through LDAP, OpenID Connect or STS. For OpenID Connect see weedd s3 key trust.", name, mappings[name].Policy))
 		}
