@@ -97,7 +97,9 @@ func TestRevokedSecretsDoNotWorkAgainAfterAnImport(t *testing.T) {
 		m.imports(0, "--finish --yes --users", "gone: leaver", "access key app1 may do less here", "the listing of logs/ (200 at the source, 403 here)")
 		m.wantReaders("app1 newcomer")
 
+		m.imports(0, "--compare --users", "held: users")
 		m.setUsers("newcomer")
+		m.run(1, strings.Replace(m.line("--compare --users"), m.old.c.Nodes[0].Self.S3HTTP, "10.9.9.9:080", 1), "key app1 is gone") // another address
 		m.imports(1, "--users", "weedd s3 key disable app1")
 		m.wantReaders("app1 newcomer")
 	})

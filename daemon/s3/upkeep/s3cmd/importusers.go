@@ -1,6 +1,7 @@
 package s3cmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -117,12 +118,27 @@ func (r *importRun) readUsers(ctx context.Context) (*minioiam.Export, error) {
 }
 
 func (r *importRun) applyUsers(ctx context.Context, users *minioiam.Export, o minioiam.Options) (result minioiam.Result, err error) {
-	o.Source = r.Server.Endpoint
 	err = s3import.Repeat(ctx, func() error {
+		if o.Source, err = r.importedFrom(ctx); err != nil {
+			return err
+		}
 		result, err = users.Apply(ctx, r.Store, o)
 		return err
 	})
 	return result, err
+}
+
+// importedFrom returns the address by which keys know their source. After the finish, --compare may be given another.
+func (r *importRun) importedFrom(ctx context.Context) (string, error) {
+	i := slices.IndexFunc(r.Buckets, func(b *s3import.Bucket) bool { return b.State == s3import.Finished })
+	if !r.compare || i < 0 {
+		return r.Server.Endpoint, nil
+	}
+	stored, err := r.Store.OpenBucket(ctx, r.Buckets[i].Name)
+	if err != nil {
+		return "", err
+	}
+	return cmp.Or(stored.Import.Source, r.Server.Endpoint), nil
 }
 
 // checkUsers compares the users of both sides, and what they may read. It changes nothing.
