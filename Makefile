@@ -162,7 +162,7 @@ provider: ## Terraform's provider for AWS manages buckets and keys; E2E_AWS_PROV
 # The servers get a network of their own, so that they reach nobody.
 SOURCES = .
 
-moving: ## follow MOVING.md from weedd, E2E_MINIO, E2E_GARAGE and WEED, under a writer and kill -9; SOURCES=MinIO selects one
+moving: ## follow MOVING.md from weedd, E2E_MINIO, E2E_GARAGE and WEED, under a writer and kill -9, and import random fillings of E2E_MINIO and E2E_OLD_MINIO; SOURCES=MinIO selects one
 	$(GO) test -tags e2e -v -timeout 1h -count 1 -run 'TestMoving/($(SOURCES))' \
 		-exec "unshare --net $(if $(filter 0,$(shell id -u)),,--map-root-user) sh -c 'ip link set lo up && exec \"\$$@\"' sh" ./daemon/tests/e2e/
 

@@ -142,6 +142,7 @@ install_s3_clients() {
 # MinIO and Garage for the tests with other stores, and Terraform's provider for AWS, which has 1.3 GB.
 install_peers() {
   ! install_from_conda "$cache/minio" minio-server=2025.01.20.14.49.07 || export E2E_MINIO=${E2E_MINIO:-$cache/minio/bin/minio}
+  ! install_from_conda "$cache/minio-oldest" minio-server=2023.08.23.10.07.06 || export E2E_OLD_MINIO=${E2E_OLD_MINIO:-$cache/minio-oldest/bin/minio}
   ! install_from_conda "$cache/garage" garage=2.2.0 || export E2E_GARAGE=${E2E_GARAGE:-$cache/garage/bin/garage}
   ! install_from_conda "$cache/provider" terraform-provider-aws=6.46.0 || export E2E_AWS_PROVIDER=${E2E_AWS_PROVIDER:-$cache/provider/plugins}
 }

@@ -20,6 +20,7 @@ import (
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/s3/upkeep/s3import/minioiam"
+	"weedd/volume/base/testkit"
 )
 
 // question is a request that both stores get. None changes what a later one may do.
@@ -73,25 +74,33 @@ var (
 	askedFolders = []string{"ann/", "secret/"}
 )
 
-// isRefused sends p. MinIO refuses with 501 what it lets nobody do.
-func (p question) isRefused(s s3Server, key signature.Signer) bool {
+// send is anonymous with the zero key.
+func (p question) send(s s3Server, key signature.Signer) testkit.Response {
 	req := must(http.NewRequest(p.method, s.url+p.path, bytes.NewReader([]byte(p.body))))(s.T)
 	for pair := range slices.Chunk(p.header, 2) {
 		req.Header.Set(pair[0], pair[1])
 	}
 	sum := md5.Sum([]byte(p.body))
 	req.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
-	key.Sign(req, time.Now())
-	r := must(manyConnections.Do(req))(s.T)
-	r.Body.Close()
+	if key.AccessKey != "" {
+		key.Sign(req, time.Now())
+	}
+	// MinIO drops a connection after some answers, without saying so.
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
+	return must(testkit.Do(client, req))(s.T)
+}
+
+// isRefused sends p. MinIO refuses with 501 what it lets nobody do.
+func (p question) isRefused(s s3Server, key signature.Signer) bool {
+	r := p.send(s, key)
 	isMinIO := s.node == nil
-	if isMinIO && (r.StatusCode == http.StatusNotImplemented || r.StatusCode >= http.StatusBadRequest && strings.HasSuffix(p.path, "?website")) {
+	if isMinIO && (r.Status == http.StatusNotImplemented || r.Status >= http.StatusBadRequest && strings.HasSuffix(p.path, "?website")) {
 		return true
 	}
-	if r.StatusCode == http.StatusBadRequest || r.StatusCode >= http.StatusInternalServerError {
-		s.Errorf("%s %s%s as %s: %s", p.method, s.url, p.path, key.AccessKey, r.Status)
+	if r.Status == http.StatusBadRequest || r.Status >= http.StatusInternalServerError {
+		s.Errorf("%s %s%s as %s: %d", p.method, s.url, p.path, key.AccessKey, r.Status)
 	}
-	return r.StatusCode == http.StatusForbidden
+	return r.Status == http.StatusForbidden
 }
 
 // importedUsers sends the same requests with each access key to a real MinIO, and to a weedd that has imported its users.

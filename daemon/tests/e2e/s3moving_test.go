@@ -35,7 +35,7 @@ var oldServers = map[string]func(t *testing.T, binary string) s3Server{
 	"weedd": func(t *testing.T, binary string) s3Server { return startWeedd(t, binary, true) },
 	"MinIO": func(t *testing.T, _ string) s3Server {
 		host := newNetwork() + "9"
-		startMinIO(t, programOf(t, "E2E_MINIO"), host, bucketKey.AccessKey, bucketKey.Secret, "MINIO_COMPRESSION_ENABLE=on")
+		startMinIO(t, programOf(t, "E2E_MINIO"), host, bucketKey.AccessKey, bucketKey.Secret, "MINIO_COMPRESSION_ENABLE=on", "MINIO_SCANNER_SPEED=fastest")
 		return s3Server{T: t, url: "http://" + host + ":9000", key: bucketKey}
 	},
 	"Garage": func(t *testing.T, binary string) s3Server {
@@ -60,14 +60,16 @@ var oldServers = map[string]func(t *testing.T, binary string) s3Server{
 	},
 }
 
-// startMinIO starts a MinIO at port 9000 of a host. It runs until the test ends.
-func startMinIO(t *testing.T, program, host, accessKey, secret string, env ...string) {
+// startMinIO starts a MinIO at port 9000 of a host. It runs until the test ends. The result is its directory.
+func startMinIO(t *testing.T, program, host, accessKey, secret string, env ...string) string {
+	data := t.TempDir()
 	minio := &testkit.Process{
-		Command: []string{program, "server", t.TempDir(), "--address", host + ":9000"}, LogFile: filepath.Join(t.TempDir(), "minio.log"),
+		Command: []string{program, "server", data, "--address", host + ":9000"}, LogFile: filepath.Join(t.TempDir(), "minio.log"),
 		Env: append(env, "HOME="+t.TempDir(), "MINIO_ROOT_USER="+accessKey, "MINIO_ROOT_PASSWORD="+secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off"),
 	}
 	minio.Start(t)
 	testkit.Await(t, "MinIO is ready", func() error { return getOK("http://" + host + ":9000/minio/health/cluster") })
+	return data
 }
 
 // TestMoving follows MOVING.md from each kind of server into three masters with TLS and encryption. An application writes
@@ -117,14 +119,14 @@ func newMoving(t *testing.T, source string, old s3Server, binary string) *moving
 		"OBJECTS=2500", "TESTDATA=" + must(filepath.Abs("testdata/s3"))(t),
 		"MC_HOST_old=" + strings.Replace(old.url, "://", "://"+bucketKey.AccessKey+":"+bucketKey.Secret+"@", 1),
 	}
-	changes := []string{"https://minio.example.org:9000", proxy.URL, "ROOT-USER", bucketKey.AccessKey, "ROOT-PASSWORD", bucketKey.Secret}
+	changes := []string{"https://minio.example.org:9000", proxy.URL, "ROOT-USER", bucketKey.AccessKey, "ROOT-PASSWORD", bucketKey.Secret, "SERVICE-ACCOUNT", "root-job"}
 	if source != "MinIO" {
-		changes = append(changes, "\nmc ", "\n# mc ", " --iam iam.zip", "")
+		changes = append(changes, " --users", "")
 	}
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/guide/MOVING.md"))(t)), -1) {
 		m.blocks = append(m.blocks, strings.NewReplacer(changes...).Replace(block[1]))
 	}
-	if len(m.blocks) != 5 {
+	if len(m.blocks) != 7 {
 		t.Fatalf("MOVING.md has other steps than this test: %q", m.blocks)
 	}
 	if m.command(`python3 -c "import boto3" && mc --version | grep -i minio`).Run() != nil {
@@ -198,8 +200,10 @@ func (m *moving) python(step string) string {
 	return m.run(0, fmt.Sprintf("OLD=%s python3 -B $TESTDATA/moving.py %s", m.old.url, step))
 }
 
-// write overwrites and deletes objects at the old server, until it is stopped.
-func (m *moving) write() (stop func()) {
+const busyKeys = 8
+
+// keepWriting overwrites and deletes objects, until it is stopped.
+func (s s3Server) keepWriting(buckets ...string) (stop func()) {
 	stopping := make(chan struct{})
 	var writer sync.WaitGroup
 	writer.Go(func() {
@@ -213,14 +217,14 @@ func (m *moving) write() (stop func()) {
 			if random.IntN(4) == 0 {
 				method, body = "DELETE", nil
 			}
-			path := fmt.Sprintf("/%s/busy/%d", []string{"invoices", "history"}[random.IntN(2)], random.IntN(8))
-			if _, err := m.old.request(method, path, body, "Content-Type", "image/png"); err != nil {
-				m.Error(err)
+			path := fmt.Sprintf("/%s/busy/%d", buckets[random.IntN(len(buckets))], random.IntN(busyKeys))
+			if _, err := s.request(method, path, body, "Content-Type", "image/png"); err != nil {
+				s.Error(err)
 			}
 		}
 	})
 	stop = sync.OnceFunc(func() { close(stopping); writer.Wait() })
-	m.Cleanup(stop)
+	s.Cleanup(stop)
 	return stop
 }
 
@@ -245,7 +249,8 @@ func (m *moving) leader() (leader *node) {
 
 // follow takes the steps of the page.
 func (m *moving) follow() {
-	prepare, look, copying, addKey, finish := m.blocks[0], m.blocks[1], m.blocks[2], m.blocks[3], m.blocks[4]
+	prepare, look, copying, addKey := m.blocks[0], m.blocks[1], m.blocks[2], m.blocks[3]
+	enable, compare, finish := m.blocks[4], m.blocks[5], m.blocks[6]
 	m.python("fill")
 	differences := []string{"in 2 copies", "That fits", "uploads that are not completed"}
 	if m.source == "MinIO" {
@@ -257,7 +262,7 @@ func (m *moving) follow() {
 	m.Log(m.run(0, look, differences...))
 	m.run(0, "weedd s3 bucket list", "no buckets")
 
-	stopWriting := m.write()
+	stopWriting := m.old.keepWriting("invoices", "history")
 	m.amidCopying(copying, (*testkit.Process).Kill)
 	leader := m.leader()
 	following := m.amidCopying(copying+" --master https://"+leader.master(), func(*testkit.Process) { leader.kill() }) // it tries that master first
@@ -272,11 +277,25 @@ func (m *moving) follow() {
 	}
 	leader.start()
 	m.run(0, addKey)
+	if m.source == "MinIO" {
+		m.run(0, `mc admin user svcacct add old $AWS_ACCESS_KEY_ID --access-key root-job --secret-key "secret of root-job"`)
+	}
 	m.run(exitError, finish+" --yes", "the source still changes")
+	if m.source == "MinIO" {
+		m.run(0, enable)
+	}
 	stopWriting()
+	m.run(0, strings.TrimSuffix(copying, " --follow"))
+	testkit.AwaitWithin(m, 3*time.Minute, "nothing differs, not even MinIO's lagging count", func() error {
+		if out, err := m.command(compare).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w\n%s", err, out)
+		}
+		return nil
+	})
 
 	m.answerYes(finish)
 	m.Log(m.run(0, "cat report.txt", "invoices: finished at"))
+	m.run(0, compare, "held: no new access")
 	m.Log(m.python("compare"))
 	if m.source == "MinIO" {
 		m.python("users")

@@ -189,8 +189,9 @@ def rights_of(s3: Any) -> str:
 
 
 def users() -> None:
-    """The users are those of moving-users.sh."""
+    """The users are those of moving-users.sh, and a service account of root."""
     wanted = {"alice": "read write history", "alice-job": "read write history", "bob": "read history vault", "carol": "read write", "dave": ""}
+    wanted["root-job"] = "read write history vault"
     for name, rights in wanted.items():
         found = [rights_of(connect(server, (name, "secret of " + name))) for server in ("OLD", "NEW")]
         assert found == [rights, rights], (name, found)
