@@ -12,7 +12,6 @@ import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
-from pathlib import Path
 from typing import Any
 
 import boto3  # type: ignore[import-not-found]
@@ -127,7 +126,8 @@ def history_of(s3: Any, bucket: str) -> dict[str, list[Any]]:
     for page in s3.get_paginator("list_object_versions" if HAS_VERSIONS else "list_objects_v2").paginate(Bucket=bucket):
         for listed in page.get("Versions", []) + page.get("Contents", []) + page.get("DeleteMarkers", []):
             history.setdefault(listed["Key"], []).append(listed)
-    return {key: sorted(listed, key=lambda v: "Size" not in v) for key, listed in history.items()}
+    # After racing writes, SeaweedFS lists the current version after others.
+    return {key: sorted(listed, key=lambda v: ("Size" not in v, not v.get("IsLatest") or v["VersionId"] == "null")) for key, listed in history.items()}
 
 
 FIELDS = ["ETag", "LastModified", "Metadata", "ContentEncoding", "ContentLanguage", "ContentDisposition", "CacheControl", "ObjectLockMode", "ObjectLockRetainUntilDate"]
@@ -155,7 +155,7 @@ def compare_bucket(bucket: str) -> int:
     assert theirs.keys() == ours.keys(), (bucket, theirs.keys() ^ ours.keys())
     for key in theirs if bucket == "history" else []:
         a, b = ((outcome(s3.head_object, Bucket=bucket, Key=key) or {}).get("ETag") for s3 in (old, new))
-        assert a == b or SOURCE == "SeaweedFS" and f"{bucket}/{key}, version" in Path("report.txt").read_text(), (key, "has another current version")
+        assert a == b, (key, "has another current version")
     pairs = [pair for key in theirs for pair in zip(theirs[key], ours[key], strict=True)]
     for a, b in pairs:
         x, y = describe(old, bucket, a), describe(new, bucket, b)
