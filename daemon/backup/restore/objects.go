@@ -59,6 +59,8 @@ type ObjectReport struct {
 	UnchangedVersions int64 `json:"unchanged_versions,omitempty"`
 	// Newer are the objects that have changed since the backup, and stay as they are.
 	Newer bulk.Missing `json:"newer,omitzero"`
+	// OtherAttributes are those of the unchanged ones that have other tags, another ACL or a weaker lock, and keep that.
+	OtherAttributes bulk.Missing `json:"other_attributes,omitzero"`
 	// Failed are the objects that the backup lacks bytes of, or that the store has refused. Each is its
 	// URL, a colon and the cause.
 	Failed bulk.Missing `json:"failed,omitzero"`
@@ -93,7 +95,7 @@ type ObjectReport struct {
 
 // IsComplete reports whether the store has all selected objects as the backup has them.
 func (r ObjectReport) IsComplete() bool {
-	return !r.Newer.Any() && !r.Failed.Any() && len(r.Problems) == 0 && len(r.OtherKeys) == 0
+	return !r.Newer.Any() && !r.OtherAttributes.Any() && !r.Failed.Any() && len(r.Problems) == 0 && len(r.OtherKeys) == 0
 }
 
 // ErrNoS3 says that a cluster cannot take objects.
@@ -126,6 +128,7 @@ func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelecti
 		err = r.restoreAll(ctx, answer.Summary, writer)
 	}
 	r.report.Repaired, r.report.OtherBackups = writer.repairs.count.Load(), s.OtherRunsUsed()
+	r.report.OtherAttributes = writer.otherAttributes
 	if err == nil && len(r.lacking) > 0 && !opt.Repair {
 		r.report.Earlier, _ = s.findAnyWhole(ctx, r.lacking)
 	}
@@ -142,6 +145,7 @@ func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelecti
 		err = checkNotPruned(s.dir, s.Backup)
 	}
 	slices.Sort(r.report.Newer.Files)
+	slices.Sort(r.report.OtherAttributes.Files)
 	slices.Sort(r.report.Failed.Files)
 	return r.report, err
 }
@@ -173,6 +177,7 @@ type objectRestore struct {
 // and the marks. It takes these last steps also if the rest of the backup's metadata is damaged.
 func (r *objectRestore) restoreAll(ctx context.Context, summary *metadata.Summary, writer *objectWriter) error {
 	settings := &settingsRestore{store: r.store, selection: r.selection, opt: r.opt, report: &r.report, sameStore: summary.Store == r.selection.run.Metadata.Store}
+	settings.mayBeRolledBack = summary.IsRecovered()
 	if err := settings.restoreKeys(ctx, summary); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"weedd/daemon/backup"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
+	"weedd/volume/bulk"
 )
 
 const (
@@ -30,6 +32,9 @@ type objectWriter struct {
 	began     time.Time           // by the store's time
 	long      *semaphore.Weighted // for contents from longLog bytes on, which would make the backup's disk seek
 	repairs   repairState
+
+	mu              sync.Mutex
+	otherAttributes bulk.Missing // for the report
 }
 
 func newObjectWriter(store patientStore, s *ObjectSelection, opt ObjectOptions, began time.Time) *objectWriter {
@@ -115,12 +120,9 @@ func (w *objectWriter) restorePresent(ctx context.Context, bucket metadata.Bucke
 	return state, err
 }
 
-// restoreMutable gives a present object the backup's tags, ACL and stronger lock, with Overwrite
-// only. These can change while the object's bytes and time stay the same.
+// restoreMutable gives a present object the backup's tags, ACL and stronger lock. Without Overwrite it only
+// reports that they differ. These can change while the object's bytes and time stay the same.
 func (w *objectWriter) restoreMutable(ctx context.Context, bucket metadata.BucketRef, o *backup.Object) (FileState, error) {
-	if !w.opt.Overwrite {
-		return FileUnchanged, nil
-	}
 	present, err := w.present(ctx, bucket, o.Key, o.Version)
 	if err != nil || present == nil {
 		return FileUnchanged, err
@@ -128,6 +130,12 @@ func (w *objectWriter) restoreMutable(ctx context.Context, bucket metadata.Bucke
 	update := &metadata.UpdateObject{Key: o.Key, Version: o.Version, Tags: &o.Meta.Tags, ACL: &o.Meta.ACL, Condition: metadata.Condition{IfMatch: o.ETag}}
 	update.Retention, update.LegalHold = strongerLock(present.Meta.Lock, o.Meta.Lock, w.began)
 	if update.Retention == nil && update.LegalHold == nil && present.Meta.ACL == o.Meta.ACL && slices.Equal(present.Meta.Tags, o.Meta.Tags) {
+		return FileUnchanged, nil
+	}
+	if !w.opt.Overwrite {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.otherAttributes.Add(o.URL())
 		return FileUnchanged, nil
 	}
 	if !w.opt.DryRun {

@@ -97,3 +97,26 @@ func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
 		}
 	}
 }
+
+func TestNothingIsRestoredIntoABucketThatARollbackHasMadePublic(t *testing.T) {
+	for _, c := range []struct {
+		isRecovered, overwrite bool
+		savedACL               rights.ACL
+		isSkipped              bool
+	}{
+		{isRecovered: true, isSkipped: true},
+		{isRecovered: true, savedACL: rights.PublicRead},
+		{isRecovered: true, overwrite: true},
+		{},
+	} {
+		store := emptyStore{metadata: metatest.New()}
+		if _, err := store.Do(t.Context(), metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, CreateBucket: &metadata.CreateBucket{ACL: rights.PublicRead}}); err != nil {
+			t.Fatal(err)
+		}
+		r := settingsRestore{store: store, selection: &ObjectSelection{}, opt: ObjectOptions{Overwrite: c.overwrite}, report: &ObjectReport{}, mayBeRolledBack: c.isRecovered}
+		target, err := r.restoreBucket(t.Context(), &metadata.Bucket{Name: "photos", ACL: c.savedACL})
+		if err != nil || target.isSkipped != c.isSkipped || r.report.IsComplete() == c.isSkipped {
+			t.Errorf("%+v: %+v, %v, %+v", c, target, err, r.report)
+		}
+	}
+}

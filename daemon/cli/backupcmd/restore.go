@@ -90,9 +90,10 @@ choose another backup, give --at with its number or time from "weedd backup list
 also takes a local time such as "2026-01-31 14:30", a date (meaning its end), or an age
 such as 2d, and then uses the last backup that began by then.
 
-The exit code is 0 if everything is in the cluster; 3 if something is missing, or differs
-from the backup and was left as it is; 1 if the restore has failed or was refused; and 2
-for a wrong command line.`,
+The exit code is 0 if everything is in the cluster; 3 if something is missing, or a file
+or an object differs from the backup and was left as it is; 1 if the restore has failed or
+was refused; and 2 for a wrong command line. Other settings of a bucket in use, other
+secrets, and keys that were left out are only reported.`,
 		Example: `  weedd restore /mnt/backup
   weedd restore /mnt/backup --at 2026-01-31 --dry-run
   weedd restore https://s3.example.org/backups --credentials backup.credentials --age-key backup-age.key

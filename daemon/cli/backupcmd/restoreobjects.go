@@ -272,11 +272,16 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 	if r.Newer.Any() {
 		p.linef("changed since the backup, and left alone: %s", listObjects(r.Newer))
 	}
+	if r.OtherAttributes.Any() {
+		p.linef("with other tags, another ACL or a weaker lock than in the backup, and left alone: %s", listObjects(r.OtherAttributes))
+	}
+	if r.Newer.Any() || r.OtherAttributes.Any() {
+		p.linef("  to replace them, and all else that differs from the backup by then: %s", again("--overwrite"))
+	}
 	if len(r.OtherSettings) > 0 {
 		p.linef("buckets whose settings differ from the backup's, and stay: %s", nameSome(r.OtherSettings, len(r.OtherSettings)))
-	}
-	if r.Newer.Any() || len(r.OtherSettings) > 0 {
-		p.linef("  to replace them: %s", again("--overwrite"))
+		p.linef("  to replace those of one, and also its objects that have changed: %s",
+			c.advise("restore", c.opt.dir, "s3://"+r.OtherSettings[0], "--at", fmt.Sprint(r.Backup.Number), "--overwrite"))
 	}
 	printKeys(p, r, again)
 	if len(r.TargetsLeftOut) > 0 {
@@ -341,8 +346,8 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 		p.linef("  to restore all keys that the cluster lacks, even revoked ones: %s", again("--keys"))
 	}
 	if len(r.RotatedKeys) > 0 {
-		p.linef("keys that have got another secret since the backup, and keep it: %s", nameSome(r.RotatedKeys, len(r.RotatedKeys)))
-		p.linef("  to give one its old secret back, even if that has leaked: %s", again("--replace-key", "NAME"))
+		p.linef("keys that have another secret than in the backup, and keep it: %s", nameSome(r.RotatedKeys, len(r.RotatedKeys)))
+		p.linef("  to give one the backup's secret, even if that has leaked: %s", again("--replace-key", "NAME"))
 	}
 	if len(r.OtherKeys) == 0 {
 		return

@@ -310,6 +310,8 @@ func TestRestoreOfABucketAPrefixAndAnObject(t *testing.T) {
 		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "public"}, UpdateBucket: &metadata.UpdateBucket{ACL: new(rights.Private)}})
 		changed := h.state()
 		h.restore(3, "--at 2", "left alone: 1 object (s3://photos/2026x)", "and stay: public", "with their rights: reader")
+		h.restore(3, "s3://photos/2026/ --at 2", "other tags, another ACL or a weaker lock than in the backup, and left alone: 1 object")
+		h.restore(3, "s3:// --at 2", "s3://public --at 2 --overwrite")
 		h.restore(0, "s3:// --at 2 --overwrite --keys --dry-run", "would restore 2 objects")
 		h.wantState(changed)
 		h.backUp()

@@ -69,11 +69,11 @@ func TestARestoreRepairsVersionsOfEveryKind(t *testing.T) {
 		h.s3("PUT", "/photos/a?tagging", "<Tagging><TagSet><Tag><Key>after</Key><Value>the backup</Value></Tag></TagSet></Tagging>")
 		want := h.state()
 		h.loseBlobs()
-		h.restore(0, "--dry-run", "would repair 15 objects")
-		h.restore(0, "s3:// --dry-run --json", `"repaired":15`, `"unchanged":0`)
-		h.restore(0, "", "repaired 15 objects")
+		h.restore(3, "--dry-run", "would repair 15 objects")
+		h.restore(3, "s3:// --dry-run --json", `"repaired":15`, `"unchanged":0`)
+		h.restore(3, "", "repaired 15 objects", "and left alone: 1 object (s3://photos/a)") // for its tags
 		h.wantState(want)
-		if said := h.restore(0, "", "in the cluster already: 6 objects"); strings.Contains(said, "repaired") {
+		if said := h.restore(3, "", "in the cluster already: 6 objects"); strings.Contains(said, "repaired") {
 			t.Errorf("intact objects were repaired: %s", said)
 		}
 	})
@@ -220,7 +220,7 @@ func TestAKeyOfTheSameNameIsNamedAndInheritsNothing(t *testing.T) {
 		}
 
 		h.do(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "reader", Secret: "a-rotated-secret"}, Replace: true}})
-		h.restore(0, "", "another secret since the backup, and keep it: reader")
+		h.restore(0, "", "another secret than in the backup, and keep it: reader")
 		wantGet(reader, http.StatusForbidden)
 
 		h.rebuild(s3BackupSettings)
