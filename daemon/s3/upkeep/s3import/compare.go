@@ -19,7 +19,8 @@ type comparison struct {
 	bucket *admincall.ImportedBucket
 	tell   func(Finding) // may be nil
 
-	hasLeftOut bool // the last pass has reported versions that cannot come
+	countedAt  time.Time // by MinIO; may be zero
+	hasLeftOut bool      // the last pass has reported versions that cannot come
 }
 
 // Prove checks the pending buckets after Settle. It saves the problems that it finds, for a later finish without the source.
@@ -105,6 +106,9 @@ func (m *Import) compare(ctx context.Context, b *Bucket, usage *usage) ([]Check,
 		}
 	}
 	c := &comparison{Import: m, source: source, bucket: bucket, hasLeftOut: b.Left > 0, tell: m.tellerOf(b)}
+	if usage != nil {
+		c.countedAt = usage.LastUpdate
+	}
 	second := c.checkListing(ctx)
 	checks := second.results()
 	b.Findings = append(b.Findings, second.tally.result.Findings...)
@@ -123,7 +127,7 @@ func (c *comparison) isOfClient(o *metadata.Object) bool {
 
 // readStored counts the versions that the import has brought, and chooses samples among them.
 func (c *comparison) readStored(ctx context.Context) (count census, chosen samples, _ error) {
-	chosen = samples{}
+	count, chosen = census{until: c.countedAt}, samples{}
 	err := walkStored(ctx, c.bucket, func(o *metadata.Object) {
 		if !c.isOfClient(o) {
 			count.add(o.Key, o.Modified)

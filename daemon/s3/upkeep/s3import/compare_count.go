@@ -11,22 +11,25 @@ import (
 
 const countCheck = "count"
 
-// census counts versions and delete markers that come by key.
+// census counts versions and delete markers that come by key. It leaves out those that are newer than MinIO's count, since they
+// would make up for missing ones.
 type census struct {
+	until          time.Time
 	keys, versions int64
 	lastKey        string
-	newest         time.Time
+	hasNewer       bool
 }
 
 func (c *census) add(key string, modified time.Time) {
+	if modified.After(c.until) {
+		c.hasNewer = true
+		return
+	}
 	c.versions++
 	if key != c.lastKey {
 		c.keys++
 	}
 	c.lastKey = key
-	if modified.After(c.newest) {
-		c.newest = modified
-	}
 }
 
 // usage is what MinIO has counted on its disks. It has the keys that no listing shows, but it lags by minutes or hours.
@@ -71,14 +74,15 @@ func (u *usage) check(b *Bucket, known census) Check {
 	if count.Versions-known.versions > max(0, theirs-ours) {
 		noun, theirs, ours = "version", count.Versions, known.versions
 	}
-	c.Detail = fmt.Sprintf("MinIO counted %s at %s, and the import knows of %d", volume.Count(theirs, noun), u.LastUpdate.Format(time.RFC3339), ours)
+	c.Detail = fmt.Sprintf("MinIO counted %s at %s, and the import knows of %d from then", volume.Count(theirs, noun), u.LastUpdate.Format(time.RFC3339), ours)
 	switch {
 	case !isCounted:
 		c.Detail = "MinIO has not counted this bucket yet" + later
 	case theirs > ours+b.Removed:
 		c.Outcome = Differs
-		c.Detail += ". Either the others were deleted lately, or no listing shows them, as for keys below p/ while an object p exists. Before the finish, --keys FILE brings such keys"
-	case theirs != ours || known.newest.After(u.LastUpdate):
+		c.Detail += ". If the others were deleted or overwritten since, --compare holds once MinIO has counted again. " +
+			"Otherwise no listing shows them, as for keys below p/ while an object p exists. Before the finish, --keys FILE brings such keys"
+	case theirs != ours || known.hasNewer:
 		c.Detail += ", but the bucket has changed since" + later
 	default:
 		c.Outcome = Held

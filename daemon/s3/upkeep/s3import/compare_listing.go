@@ -90,7 +90,7 @@ func (l *listingCheck) results() []Check {
 }
 
 func (c *comparison) listBy(ctx context.Context, byVersions bool) *listingCheck {
-	l := &listingCheck{comparison: c, next: metadata.Page{Limit: metadata.MaxPage}, tally: tally{tell: c.tell}}
+	l := &listingCheck{comparison: c, listed: census{until: c.countedAt}, next: metadata.Page{Limit: metadata.MaxPage}, tally: tally{tell: c.tell}}
 	l.check = Check{Name: "second listing", Bucket: c.bucket.Name}
 	l.writes = Check{Name: "later writes", Bucket: c.bucket.Name, Detail: "nothing has changed at the source since the finish"}
 	l.asking, ctx = errgroup.WithContext(ctx)

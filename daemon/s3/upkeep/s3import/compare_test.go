@@ -166,6 +166,18 @@ func TestKeysThatNoListingShowsAreCountedAndFollowTheSourceOnceNamed(t *testing.
 	})
 }
 
+func TestLaterUploadsDoNotMakeUpForKeysThatNoListingShows(t *testing.T) {
+	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
+		l.put("p", text("p"))
+		l.put("p/1", text("hidden"))
+		l.hides = func(key string, _ *sourceVersion) bool { return key == "p/1" }
+		l.usage = `{"lastUpdate": "1999-06-01T00:00:00Z", "bucketsUsageInfo": {"photos": {"objectsCount": 2}}}`
+		l.now = time.Now()
+		l.put("later", text("after the count"))
+		l.wantCheck(l.mustProve(), "count", Differs, "knows of 1 from then")
+	})
+}
+
 func TestCheckThatIsCutShortFailsAndOneThatIsNotOfferedDoesNot(t *testing.T) {
 	for _, c := range []struct {
 		parameter string
