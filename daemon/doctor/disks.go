@@ -35,7 +35,7 @@ type Dir struct {
 	ReadOnly bool     `json:"read_only,omitempty"`
 	Errors   int      `json:"errors,omitempty"` // errors counted by the kernel in this file system
 
-	Forbidden string `json:"forbidden,omitempty"` // why the daemon cannot read one of its files
+	Forbidden string `json:"forbidden,omitempty"` // why the daemon cannot use one of its files
 
 	Denied bool            `json:"denied,omitempty"` // this user may not write there
 	Syncs  []time.Duration `json:"syncs,omitempty"`  // durations of fsyncs, shortest first
@@ -81,7 +81,7 @@ func checkDirectories(f Facts, found *findings) {
 		case d.ReadOnly:
 			found.fail(fmt.Sprintf("%s (%s) is read-only: %s was mounted that way, or remounted after an error", d.Path, d.Key, d.Mount), "see why: sudo dmesg | grep -i error; then: mount -o remount,rw "+d.Mount)
 		case d.Forbidden != "":
-			found.warn("the daemon must read all its files, but "+d.Forbidden, "give them to its user with chown -R, and restart weedd")
+			found.warn("the daemon needs all its files, but "+d.Forbidden, "give them to its user with chown -R, and restart weedd")
 		case d.Denied:
 			found.unchecked(fmt.Sprintf("whether %s is writable, and how fast: this user may not write there", d.Path), "sudo weedd doctor")
 		}
@@ -101,7 +101,7 @@ func checkSpace(f Facts, found *findings) {
 			continue
 		}
 		seen = append(seen, d.fileSystem())
-		more := "free some space, add a disk or a host, or move the volumes away: weedd drain NODE " + d.Path
+		more := "free some space, add a disk or a host, or move the volumes away: weedd drain NODE " + volume.ShellQuote(d.Path)
 		if d.Key == "disks" {
 			more = "free some space, or mount one more disk: weedd disk add PATH"
 		}

@@ -104,7 +104,7 @@ func checkService(f Facts, found *findings) {
 	u := f.Unit
 	if u.Name == "" {
 		if f.Ran && !f.Runs {
-			found.warn("weedd has run on this host before, but is not running now", f.Start)
+			found.warn("weedd has run on this host before, but is not running now", "as the user who owns its files: "+f.Start)
 		}
 		return
 	}

@@ -58,30 +58,42 @@ func InspectDir(path, marker string) Dir {
 	if !d.ReadOnly {
 		d.probeWrites(at)
 	}
-	if d.Above == "" && !d.Denied {
+	if d.Above == "" && !d.Denied && !d.ReadOnly {
 		d.Forbidden = findForbidden(at, marker)
 	}
 	return d
 }
 
-// daemonFiles are the patterns of what a daemon reads in its directories. Other programs may have files there too.
-var daemonFiles = []string{"raft", "raft/*", "raft/*/*/*", "names", "names/*/*", "names/*/*/*", "*.dat", "*.idx", "*.wcopy", "volumes/*.*"}
+// rightsFor returns what the daemon must be allowed to do with a file below its directory. It returns 0 for another program's file.
+func rightsFor(name string) uint32 {
+	top, _, _ := strings.Cut(name, "/")
+	switch extension := filepath.Ext(name); {
+	case top == datadir.RaftDir, top == datadir.MetadataDir:
+		return unix.R_OK | unix.W_OK
+	case name == ".", name == "volumes", extension == ".dat", extension == ".idx", extension == ".wcopy": // those of SeaweedFS may be read-only
+		return unix.R_OK
+	}
+	return 0
+}
 
-// findForbidden describes a file in dir that the daemon's user may not read; "" if there is none.
-func findForbidden(dir, marker string) string {
+// findForbidden describes a file in dir that the daemon's user may not use; "" if there is none.
+func findForbidden(dir, marker string) (found string) {
 	first := filepath.Join(dir, marker) // it belongs to that user
 	if _, err := os.Stat(first); err != nil {
 		first = filepath.Join(dir, datadir.NodeFile)
 	}
-	for _, pattern := range daemonFiles {
-		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
-		for _, name := range names {
-			if err := checkAccess(filepath.Join(dir, name), unix.R_OK, first); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err.Error()
-			}
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		rights := rightsFor(name)
+		if err != nil || rights == 0 && entry.IsDir() {
+			return fs.SkipDir
 		}
-	}
-	return ""
+		if err := checkAccess(filepath.Join(dir, name), rights, first); err != nil && rights != 0 && !errors.Is(err, fs.ErrNotExist) {
+			found = err.Error()
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found
 }
 
 // inspectMount fills in the facts about the file system.

@@ -115,7 +115,7 @@ func mendingAlone(t *testing.T, binary string) {
 	p.start()
 	denied := p.told("raft.db: permission denied", "chown").What
 	p.isNotTold("weedd recover")
-	typed("weedd doctor | grep 'must read all its files'", 0, "raft.db")
+	typed("weedd doctor | grep 'needs all its files'", 0, "raft.db")
 	p.stop()
 	typed(strings.Split(denied, "`")[1], 0, "")
 	p.start()
@@ -123,6 +123,7 @@ func mendingAlone(t *testing.T, binary string) {
 	p.stop()
 	typed("chown -R 9333:9333 '/tmp/my store'", 0, "")
 	p.startWhole()
+	typed("chown root: '/tmp/my store'/weedd-server/names/*/member/rows/LOCK && weedd doctor | grep 'needs all its files'", 0, "LOCK") // the recovery hands it back
 
 	p.stop()
 	typed("weedd recover --yes", 2, "--data")
