@@ -98,7 +98,7 @@ func (v View) DiskWording() *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-const mountFormerDisk = "mount a disk that had it at a free path of the key disks, even one that was replaced or removed, and see the status again"
+const mountFormerDisk = "mount a disk that had it at a free path of the key disks, even one that was replaced or removed (weedd server needs a restart with that path added), and see the status again"
 
 // adviceForDisks has pairs: advice for hosts, and what takes its place if the cluster is the disks of one host.
 var adviceForDisks = []string{
@@ -113,6 +113,9 @@ var adviceForDisks = []string{
 	"start weedd on them again", "mount them again",
 	"stop weedd on the nodes that have a copy,", "unmount the disks that have a copy with umount -l,",
 	"that weedd doctor shows on its host", "that weedd doctor or the log shows",
+	"stop a master that has it, and run", "stop weedd, and with --disk and the path of a disk that has it, run",
+	"stop one such master, and run", "stop weedd, and with --disk and the path of one such disk, run",
+	"stop one master, run", "stop weedd, and with --disk and the path of a master's disk, run",
 	"one host down", "one dead disk",
 	"volume servers that share a host", "one disk",
 	"start the masters that are down", "bring back the disks that are out of use",

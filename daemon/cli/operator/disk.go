@@ -145,6 +145,9 @@ The loss of one of them then stops S3, until it is back or you run "weedd recove
 			if err != nil {
 				return fmt.Errorf("%s, but its data may not be rebuilt yet; weedd status shows that: %w", done, err)
 			}
+			if a.Old.State == cluster.DiskWorking && hasSetAside(a.Old.Path) { // another might hang
+				done += "; what weedd-node/volumes has in aside/ or cut/ was not moved, so export what you need of that"
+			}
 			if !isWhole {
 				done += "; some volumes lack copies, and weedd status says what they need"
 			}
@@ -154,6 +157,14 @@ The loss of one of them then stops S3, until it is back or you run "weedd recove
 	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&o.change.Force, "force", false, "remove it although another disk is out of use")
 	return cmd
+}
+
+// hasSetAside reports whether a disk has files that belong to no copy in use.
+func hasSetAside(path string) bool {
+	return slices.ContainsFunc([]string{"aside", "cut"}, func(name string) bool {
+		entries, _ := os.ReadDir(filepath.Join(diskset.NodeDir(path), "volumes", name)) // what cannot be read cannot be exported
+		return len(entries) > 0
+	})
 }
 
 // absoluteIfPath returns the absolute form of a path, and leaves the name of a node as it is.
