@@ -15,7 +15,7 @@ theme:
 
 plugins:
   # A search finds backup_overdue in master.backup_overdue, and assign in /dir/assign.
-  - search: {separator: '[\s\-.,:;=/()"]+'}
+  - search: {separator: '[\s\-.,:;=/()"#]+'}
 
 markdown_extensions:
   - pymdownx.superfences
