@@ -31,7 +31,8 @@ Shards that its volumes also need are taken from other such disks that are mount
 
 If a copy on it is outdated or damaged, the command says so and exits with 2, unless you add
 --yes. That is final: a better copy that turns up later is not taken. After an interruption,
-run the command again.` + diskHelp,
+run the command again. An image that was made before the disk left the store can pass for
+up to date, so try the disks themselves first.` + diskHelp,
 		Example: "  mount -o ro /dev/sdf /srv/weedd/disk9 && weedd disk rescue /srv/weedd/disk9",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.rescue(cmd, absoluteIfPath(args[0]), yes)
