@@ -56,6 +56,19 @@ func TestABucketLikeMinIODropsLeadingSlashes(t *testing.T) {
 	}
 }
 
+func TestAnUnsignedLinkMayOnlyAskForADownload(t *testing.T) {
+	t.Parallel()
+	l := newLab(t).likeMinIO(true)
+	l.putKeys("a")
+	l.ann.send("PUT /bucket?policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/*"}]}`).is(204)
+	const download = "GET /bucket/a?response-content-disposition=attachment%3Bfilename%3Db"
+	l.anonymous.send(download, "").is(200)
+	for _, line := range []string{"GET /bucket/a?response-content-disposition=inline", download + "&response-content-type=text/html"} {
+		l.anonymous.send(line, "").fails(s3error.InvalidRequest)
+	}
+	l.likeMinIO(false).anonymous.send(download, "").fails(s3error.InvalidRequest)
+}
+
 func TestALeadingSlashEscapesNoDenial(t *testing.T) {
 	t.Parallel()
 	l := newLab(t).likeMinIO(true)

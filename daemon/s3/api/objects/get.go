@@ -15,7 +15,7 @@ import (
 // Get answers GetObject and HeadObject. It asks the metadata only for the parts that the request needs. If the
 // query asks for a smaller picture, that picture takes the object's place, also for conditions and ranges.
 func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
-	get, err := parseGet(r)
+	get, err := h.parseGet(r)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ type getRequest struct {
 }
 
 // parseGet reads the part number of a GetObject or HeadObject, and the response headers that its query overrides.
-func parseGet(r *s3request.Request) (get getRequest, err error) {
+func (h *Handlers) parseGet(r *s3request.Request) (get getRequest, err error) {
 	get = getRequest{selector: selector{header: r.HTTP.Header}, signed: r.Caller.AccessKey != "" || r.Caller.Admin}
 	if kind := s3request.EncryptionAskedBy(r.HTTP.Header); kind != "" {
 		return get, s3request.InvalidArgument(s3request.EncryptionHeader, kind, "has no meaning in a read")
@@ -84,19 +84,19 @@ func parseGet(r *s3request.Request) (get getRequest, err error) {
 		}
 	}
 	if len(r.Query) > 0 {
-		get.overrides, err = parseOverrides(r, get.signed)
+		get.overrides, err = h.parseOverrides(r, get.signed)
 	}
 	return get, err
 }
 
 // parseOverrides reads the parameters response-*, which replace stored headers in the response. Only a signed
 // request may have them; otherwise anybody could make a link that shows a public object as a web page.
-func parseOverrides(r *s3request.Request, signed bool) (overrides []metadata.Pair, err error) {
+func (h *Handlers) parseOverrides(r *s3request.Request, signed bool) (overrides []metadata.Pair, err error) {
 	for _, name := range storedHeaders {
 		parameter := "response-" + strings.ToLower(name)
 		switch value := r.Query.Get(parameter); {
 		case value == "":
-		case !signed:
+		case !signed && !h.isDownloadLink(r, name, value):
 			return nil, s3error.New(s3error.InvalidRequest, "An anonymous request cannot have the parameter %s. Sign it.", parameter)
 		case !signature.ValidHeader(name, value):
 			return nil, s3request.InvalidArgument(parameter, value, "has a character that no header may have")
@@ -105,6 +105,15 @@ func parseOverrides(r *s3request.Request, signed bool) (overrides []metadata.Pai
 		}
 	}
 	return overrides, nil
+}
+
+// isDownloadLink reports whether an override only has the browser save an object of a bucket like MinIO, which needs no signature.
+func (h *Handlers) isDownloadLink(r *s3request.Request, name, value string) bool {
+	if kind, _, _ := strings.Cut(value, ";"); name != "Content-Disposition" || !strings.EqualFold(kind, "attachment") {
+		return false
+	}
+	b, err := r.PeekAt(h.metadata, r.Bucket)
+	return err == nil && b.LikeMinIO
 }
 
 func (g getRequest) setHeaders(header http.Header, object *metadata.Object, selected selection) {
