@@ -189,6 +189,9 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	}
 	d.closers.push(d.dir.Close)
 	d.log = d.log.With("node", d.dir.Node())
+	if remedy := datadir.RemedyForRoot(cfg.Data); remedy != "" {
+		d.log.Warn("weedd runs as root in another user's directory; before that user starts it again, run the remedy, also for its disks", "remedy", remedy)
+	}
 	d.conns = front.NewLimit(d.log, o.MaxFiles)
 	d.openTracer()
 	if d.access, err = openAccess(cfg); err != nil {

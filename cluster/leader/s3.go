@@ -115,7 +115,7 @@ func metadataMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.
 	switch {
 	case m.ID != "" && m.Error != "":
 		p = errorProblem(metadataStopped, "master %s has stopped keeping the metadata of S3: %s", m.Address, m.Error)
-		return withFirstStep(p, "remove the cause that weedd doctor shows on its host; it rejoins by itself, and replaces damaged metadata from the other masters if they have a leader"), true
+		return withFirstStep(p, "remove that cause, unless it is damage; weedd doctor on its host checks the disk, and who owns the files; the master rejoins by itself, and replaces damaged metadata from the other masters if they have a leader"), true
 	case !s.IsServed() || m.Voter && m.Current:
 		return p, false
 	case m.ID == "":

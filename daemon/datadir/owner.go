@@ -42,9 +42,18 @@ func HandBack(dir string, prefixes ...string) error {
 		return root.Lchown(path, user, group)
 	})
 	if err != nil {
-		return fmt.Errorf("the daemon cannot use the new files until you run `chown -R %d:%d %s`: %w", user, group, volume.ShellQuote(dir), err)
+		return fmt.Errorf("the daemon cannot use the new files until you run `%s`: %w", RemedyForRoot(dir), err)
 	}
 	return nil
+}
+
+// RemedyForRoot returns the command that gives all of dir back to the daemon's user. It returns "" unless this is root, and that is not.
+func RemedyForRoot(dir string) string {
+	user, group := daemonUser(dir)
+	if os.Geteuid() != 0 || user == 0 {
+		return ""
+	}
+	return fmt.Sprintf("chown -R %d:%d %s", user, group, volume.ShellQuote(dir))
 }
 
 // daemonUser returns the owner of the file that a daemon creates first in dir, or root if there is none.

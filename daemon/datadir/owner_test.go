@@ -23,6 +23,9 @@ func TestRootHandsBackOnlyTheDaemonsFiles(t *testing.T) {
 	if err := errors.Join(os.Symlink("../../outside", "data/raft/link"), HandBack("data", RaftDir)); err != nil {
 		t.Fatal(err)
 	}
+	if got := RemedyForRoot("data") + RemedyForRoot("outside"); got != "chown -R 9333:9333 data" {
+		t.Errorf("the remedy is %q", got)
+	}
 	owners["data/raft/snapshots"], owners["outside"] = user, 0
 	for path, want := range owners {
 		var stat syscall.Stat_t
