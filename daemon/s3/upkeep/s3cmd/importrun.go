@@ -100,7 +100,7 @@ func (r *importRun) work(ctx context.Context) error {
 	case r.abort:
 		return r.abortAll(ctx)
 	case r.asIs:
-		unasked := s3import.Check{Name: "comparison with the source", Outcome: s3import.NotRun, Detail: "--as-is does not ask the source, and does not know what --compare has found"}
+		unasked := s3import.Check{Name: "comparison with the source", Outcome: s3import.NotRun, Detail: "--as-is does not ask the source"}
 		r.report.Checks = append(r.EarlierChecks(s3import.Importing), unasked)
 		return r.askAndFinish(ctx)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"weedd/daemon/s3/metadata"
@@ -32,13 +31,12 @@ func (m *Import) Prove(ctx context.Context) (checks []Check, _ error) {
 		if err != nil {
 			return err
 		}
-		b.problems = slices.DeleteFunc(found, func(c Check) bool { return !c.IsProblem() })
-		return m.save(ctx, b, b.Findings, b.isWhole)
+		return m.saveProblems(ctx, b, found)
 	})
 	return checks, cmp.Or(err, m.checkNoneFailed())
 }
 
-// Compare checks all buckets, also the finished ones. It changes nothing.
+// Compare checks all buckets, also the finished ones. It changes nothing but the record of an unfinished bucket that has one.
 func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 	for _, b := range m.Buckets {
 		if b.isForeign {
@@ -65,6 +63,9 @@ func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 		checks = append(checks, found...)
 		if ctx.Err() != nil {
 			return checks, ctx.Err()
+		}
+		if err == nil && b.State == Importing && b.saved != "" {
+			err = m.saveProblems(ctx, b, checks)
 		}
 		if err != nil {
 			b.Error = reason(m.explainRegion(err))

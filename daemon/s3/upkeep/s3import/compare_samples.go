@@ -72,7 +72,7 @@ func (c *comparison) checkSamples(ctx context.Context, chosen samples) Check {
 	check.Detail = "the bytes, checksums and headers of " + volume.Count(compared, "version")
 	check.End(nil)
 	if compared == 0 {
-		check.Outcome, check.Detail = NotRun, "there is no object that both sides have"
+		check.Outcome, check.Detail = NotRun, "the bucket is empty, or its samples have changed at the source"
 	}
 	return check
 }

@@ -178,6 +178,26 @@ func TestLaterUploadsDoNotMakeUpForKeysThatNoListingShows(t *testing.T) {
 	})
 }
 
+func TestAFinishWithoutTheSourceKnowsWhatTheLastComparisonFound(t *testing.T) {
+	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
+		l.put("a", text("a"))
+		follower := l.begin()
+		follow := func() {
+			_, err := follower.Run(t.Context(), Copy)
+			l.must(err)
+		}
+		follow()
+		l.put("b", text("b"))
+		l.compare()
+		follow()
+		l.wantCheck(l.begin().EarlierChecks(Importing), "second listing", Differs, "photos/b")
+		l.compare()
+		if checks := l.begin().EarlierChecks(Importing); slices.ContainsFunc(checks, Check.IsProblem) {
+			t.Errorf("after a comparison that has held: %+v", checks)
+		}
+	})
+}
+
 func TestCheckThatIsCutShortFailsAndOneThatIsNotOfferedDoesNot(t *testing.T) {
 	for _, c := range []struct {
 		parameter string

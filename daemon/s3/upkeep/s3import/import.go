@@ -314,7 +314,8 @@ func (m *Import) Notes() []Note {
 		notes = append(notes, Note{"earlier runs", "A master has weedd 0.5.0, so later reports will lack what this run has found. Keep this one."})
 	}
 	if m.isMinIO {
-		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys come only with --keys FILE. The check \"count\" tells whether there are any."})
+		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys come only with --keys FILE. " +
+			"The check \"count\" finds them, but only once MinIO has counted them, which can take hours or days; see limit 24 in LIMITS.md."})
 	}
 	return append(notes, Note{"objects", "The ACLs of objects are not read. All objects become private, unless a policy says otherwise."},
 		Note{"server", "Keys, their rights, quotas and all else that the source keeps outside S3 are not read."})

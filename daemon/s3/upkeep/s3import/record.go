@@ -19,7 +19,7 @@ import (
 type record struct {
 	IsWhole  bool       `json:"whole"` // the latest pass has reached its end
 	Findings []Findings `json:"findings,omitempty"`
-	Problems []Check    `json:"problems,omitempty"` // of the latest attempt to finish
+	Problems []Check    `json:"problems,omitempty"` // of the latest comparison
 }
 
 // encode leaves out examples until the record fits.
@@ -39,19 +39,47 @@ func (r record) encode() string {
 	}
 }
 
-// save stores the record of a bucket, unless weedd has that already, or a master is too old for it.
-func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWhole bool) error {
-	text := record{isWhole, findings, b.problems}.encode()
-	if text == b.saved {
-		return nil
+// readRecord returns the stored record of a bucket, and its text; "" if there is none.
+func (m *Import) readRecord(ctx context.Context, b *Bucket) (r record, text string, err error) {
+	text, err = fetch(ctx, func() (string, error) { return m.Store.ImportRecord(ctx, b.Name) })
+	if err == nil && text != "" {
+		err = json.Unmarshal([]byte(text), &r)
 	}
-	err := Repeat(ctx, func() error { return b.stored.SaveRecord(ctx, text) })
+	if err != nil {
+		err = fmt.Errorf("read what earlier runs have found in bucket %s: %w", b.Name, err)
+	}
+	return r, text, err
+}
+
+// changeRecord changes the stored record, unless a master is too old for one. It reads that anew, because --compare and --follow
+// may run side by side.
+func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*record)) error {
+	r, stored, err := m.readRecord(ctx, b)
+	if err != nil {
+		return err
+	}
+	change(&r)
+	text := r.encode()
+	if text != stored {
+		err = Repeat(ctx, func() error { return b.stored.SaveRecord(ctx, text) })
+	}
 	m.keepsNoRecord = errors.Is(err, admincall.ErrOlderMaster)
 	if err != nil && !m.keepsNoRecord {
 		return err
 	}
-	b.saved, b.isWhole = text, isWhole
+	b.saved, b.isWhole, b.problems = text, r.IsWhole, r.Problems
 	return nil
+}
+
+// save records how far a pass has come.
+func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWhole bool) error {
+	return m.changeRecord(ctx, b, func(r *record) { r.Findings, r.IsWhole = findings, isWhole })
+}
+
+// saveProblems records the problems among the checks, for a later finish without the source.
+func (m *Import) saveProblems(ctx context.Context, b *Bucket, checks []Check) error {
+	problems := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Bucket != b.Name || !c.IsProblem() })
+	return m.changeRecord(ctx, b, func(r *record) { r.Problems = problems })
 }
 
 // lastSaveTime is how long an interrupted run tries to save its findings.
@@ -84,13 +112,9 @@ func (m *Import) recall(ctx context.Context, b *Bucket) (err error) {
 	if b.isRecalled {
 		return nil
 	}
-	b.saved, err = fetch(ctx, func() (string, error) { return m.Store.ImportRecord(ctx, b.Name) })
 	var r record
-	if err == nil && b.saved != "" {
-		err = json.Unmarshal([]byte(b.saved), &r)
-	}
-	if err != nil {
-		return fmt.Errorf("read what earlier runs have found in bucket %s: %w", b.Name, err)
+	if r, b.saved, err = m.readRecord(ctx, b); err != nil {
+		return err
 	}
 	b.isRecalled, b.isWhole, b.problems = true, r.IsWhole, r.Problems
 	for _, f := range r.Findings {
@@ -118,8 +142,13 @@ func (m *Import) Recall(ctx context.Context) error {
 // EarlierChecks judges the buckets in a state without the source, by what Recall has found.
 func (m *Import) EarlierChecks(state State) (checks []Check) {
 	for _, b := range m.Buckets {
-		if b.State == state {
-			checks = append(append(checks, b.checkEarlierRuns()), b.problems...)
+		if b.State != state {
+			continue
+		}
+		checks = append(checks, b.checkEarlierRuns())
+		for _, c := range b.problems {
+			c.Detail = "at the last comparison: " + c.Detail
+			checks = append(checks, c)
 		}
 	}
 	return checks

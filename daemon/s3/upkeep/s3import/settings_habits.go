@@ -26,7 +26,7 @@ func (s *settings) noteHabits(ctx context.Context, source *Source) {
 	var open struct{ Upload []struct{} }
 	if source.Get(ctx, "", url.Values{"uploads": {""}}, &open) == nil && len(open.Upload) > 0 {
 		s.topic = "uploads"
-		s.note("The source has uploads that are not completed. These do not come.") // MinIO lists those of all buckets
+		s.note("The source has uploads that are not completed, in this bucket or another. These do not come.") // MinIO lists those of all buckets
 	}
 }
 

@@ -75,6 +75,9 @@ func (c Comparison) Run(ctx context.Context) (check s3import.Check, differences 
 		}
 	}
 	check.End(err)
+	if err == nil && sent == 0 {
+		check.Outcome, check.Detail = s3import.NotRun, "no bucket has been imported"
+	}
 	return check, differences
 }
 
