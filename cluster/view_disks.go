@@ -112,7 +112,6 @@ var adviceForDisks = []string{
 	"stop weedd on their hosts,", "unmount their disks with umount -l,",
 	"start weedd on them again", "mount them again",
 	"stop weedd on the nodes that have a copy,", "unmount the disks that have a copy with umount -l,",
-	"that weedd doctor shows on its host", "that weedd doctor or the log shows",
 	"stop a master that has it, and run", "stop weedd, and with --disk and the path of a disk that has it, run",
 	"stop one such master, and run", "stop weedd, and with --disk and the path of one such disk, run",
 	"stop one master, run", "stop weedd, and with --disk and the path of a master's disk, run",

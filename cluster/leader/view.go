@@ -358,7 +358,7 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 		case n.Unheard():
 			out = append(out, warnProblem(nodeUnheard, "volume server %s has not reported to this leader yet: its volumes are unknown", name))
 		case !n.Ready:
-			out = append(out, withFirstStep(warnProblem(nodeNotReady, "volume server %s is not ready", name), "unless it is starting or stopping, remove the cause that weedd doctor shows on its host"))
+			out = append(out, withFirstStep(warnProblem(nodeNotReady, "volume server %s is not ready", name), "unless it is starting or stopping, remove the cause that weedd doctor or the log shows on its host"))
 		}
 		for _, d := range n.Disks {
 			if d.Trouble() != "" {
