@@ -23,7 +23,7 @@ var s3Cases = []problemCase{
 	{is: "names-lost", says: "--empty-names", cause: withS3(func(s *cluster.ViewS3) {
 		s.Phase, s.Leader, s.WaitsFor = cluster.NamesLost, "", "no master has the metadata any more; run weedd recover --names --empty-names"
 	})},
-	{is: "names-member-stopped", says: "input/output error; remove the cause", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Error = "input/output error" })},
+	{is: "names-member-stopped", says: "input/output error; remove that cause", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Error = "input/output error" })},
 	{is: "names-member-behind", says: "m2:9333 is behind", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Current = false })},
 	{is: "names-member-behind", when: "without a vote", says: "m2:9333 does not count toward the majority", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].Voter = false })},
 	{is: "names-member-behind", when: "and gone", says: "still counts m4:9332", cause: withS3(func(s *cluster.ViewS3) {

@@ -143,7 +143,10 @@ func lostAdvice(reports []report) string {
 }
 
 func recoverAdvice(best report) string {
-	return "if a majority has permanently lost it, stop " + cmp.Or(best.node.MasterHTTP, "a master that has it") + ", and run weedd recover --names --yes there"
+	if best.node.MasterHTTP == "" {
+		return "if a majority has permanently lost it, stop a master that has it, and run weedd recover --names --yes there"
+	}
+	return "if a majority has permanently lost it, stop " + best.node.MasterHTTP + ", and run weedd recover --names --yes there"
 }
 
 // mostAdvanced returns the report of the master with the newest metadata; the zero report if none has any.
