@@ -55,6 +55,9 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		if d.IsMember() && d.State == cluster.DiskReadOnly {
 			replaceGivingUp(others, "disk "+d.Path+" can be read, and may have this data; first bring it back, or replace it and keep it mounted at a free path")
 		}
+		if d.IsFaulty() {
+			precedeGivingUp(others, "disk "+d.Path+" may have a better copy, so first bring it back if you can")
+		}
 		if isUnexamined(d) {
 			replaceGivingUp(others, d.Path+" cannot be read, but may have this data; first remove that cause, or unmount it")
 		}

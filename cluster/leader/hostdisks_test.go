@@ -246,6 +246,14 @@ func TestNoVolumeIsToBeForgottenWhileAFurtherDiskCannotBeRead(t *testing.T) {
 	})
 }
 
+func TestAMissingDiskIsNamedBeforeAVolumeIsForgotten(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l, _ := withLostVolume(t)
+		l.setDisk(l.view().Disks.Members()[0].Node, cluster.DiskMissing)
+		l.sees("the disk comes first", advises("may have a better copy"))
+	})
+}
+
 func advises(text string) func([]cluster.ViewProblem) bool {
 	return func(all []cluster.ViewProblem) bool {
 		return slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return strings.Contains(p.First+p.Command, text) })

@@ -414,7 +414,7 @@ func (o *requester) requestWithConsent(cmd *cobra.Command, op cluster.Operation,
 	}{out, cost}
 	err = command.Print(cmd.OutOrStdout(), o.json, result, func() string { return plansText(out) + note })
 	if err == nil && !c.given {
-		err = command.UsageError("nothing was changed; if a host with a copy in sync is only down, its return is enough; add --yes if %s", c.when)
+		err = command.UsageError("nothing was changed; if a host with a copy in sync is only down, its return is enough; add --yes if %s, and weedd status offers no rescue from a former disk", c.when)
 	}
 	return err
 }
