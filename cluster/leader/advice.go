@@ -91,14 +91,14 @@ func (a *adviser) diskProblem(node volume.NodeID, name string, d volume.DiskRepo
 	}
 	p = withCommand(p, "", "weedd drain", a.address(node), d.Dir)
 	if d.Missing {
-		return withFirstStep(p, "mount the disk again, and nothing else is needed; otherwise make sure that it is permanently lost")
+		return withFirstStep(p, "mount the disk again; if it has failed while it was mounted, stop weedd there for that, and check it with fsck; otherwise make sure that it is permanently lost")
 	}
 	drain = a.simulateDrain(node, d.Dir) // the advised drain helps only if its copies can go somewhere
 	if drain.Stuck == 0 {
 		return p
 	}
 	if _, blocked := a.blockingProblem(drain.Volume); blocked {
-		return withFirstStep(p, "repair the disk, and nothing else is needed; otherwise make sure that it is permanently lost (%s)", drain.Why)
+		return withFirstStep(p, "repair the disk, and stop weedd there while you unmount it; otherwise make sure that it is permanently lost (%s)", drain.Why)
 	}
 	return withFirstStep(p, "add a disk or a volume server that can take its copies (%s)", drain.Why)
 }
