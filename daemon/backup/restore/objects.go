@@ -68,7 +68,7 @@ type ObjectReport struct {
 	Earlier RunID `json:"earlier,omitzero"`
 	// Problems are sentences about anything else that is missing.
 	Problems []string `json:"problems,omitempty"`
-	// Warnings are sentences about restored policies with a denial that no request can meet.
+	// Warnings are sentences about restored policies with a denial that no request can meet, and about targets that differ.
 	Warnings []string `json:"warnings,omitempty"`
 
 	// KeysLeftOut are the keys of the backup that the store lacks. So it lacks their rights, too.

@@ -53,6 +53,10 @@ func (r *settingsRestore) restoreCopies(ctx context.Context, bucket string) erro
 func (r *settingsRestore) addTarget(ctx context.Context, t metadata.Target) (err error) {
 	switch {
 	case r.targets.present[t.Name].Kind != "":
+		if !deliversAlike(r.targets.present[t.Name], t) {
+			r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("target %s has another destination or another setting for deletions than in the backup, "+
+				"and keeps that; check it with weedd s3 target list", t.Name))
+		}
 		return nil
 	case !r.targets.wanted && r.selection.Scope.Prefix != "":
 		return nil
@@ -73,6 +77,10 @@ func (r *settingsRestore) addTarget(ctx context.Context, t metadata.Target) (err
 		return nil
 	}
 	return r.reportRefusal("target "+t.Name, err)
+}
+
+func deliversAlike(a, b metadata.Target) bool {
+	return a.Kind == b.Kind && a.URL == b.URL && a.RemoteBucket == b.RemoteBucket && a.Deletes == b.Deletes
 }
 
 // reportRefusal notes that the store has refused something, and returns an error that ends the restore.

@@ -69,7 +69,7 @@ func TestTargetsReturnPausedAndOnlyWhenWanted(t *testing.T) {
 	wantAll := func(store emptyStore, scope backup.Scope, opt ObjectOptions) {
 		t.Helper()
 		report, got := restore(store, scope, keys, opt)
-		if !slices.Equal(report.PausedTargets, both) || !reflect.DeepEqual(got, rules) || !report.IsComplete() || report.OtherSettings != nil {
+		if !slices.Equal(report.PausedTargets, both) || !reflect.DeepEqual(got, rules) || !report.IsComplete() || report.OtherSettings != nil || report.Warnings != nil {
 			t.Errorf("%+v, with the rules %+v", report, got)
 		}
 		for _, name := range both {
@@ -87,6 +87,13 @@ func TestTargetsReturnPausedAndOnlyWhenWanted(t *testing.T) {
 	}
 	wantAll(store, backup.Scope{}, ObjectOptions{})
 	wantAll(store, backup.Scope{}, ObjectOptions{}) // a repetition adds nothing
+
+	store = emptyStore{metadata: metatest.New()}
+	_, err = store.Do(ctx, metadata.Command{PutTarget: &metadata.PutTarget{Target: metadata.Target{Name: "hook", Kind: metadata.Webhook, URL: "https://former.example.org"}}})
+	a.must(err)
+	if report, _ := restore(store, backup.Scope{}, keys, ObjectOptions{}); len(report.Warnings) != 1 {
+		t.Errorf("with a webhook that differs: %+v", report)
+	}
 
 	store = emptyStore{metadata: metatest.New()}
 	if report, got := restore(store, backup.Scope{Bucket: "photos"}, keys, ObjectOptions{}); !slices.Equal(report.TargetsLeftOut, both) || got != nil {
