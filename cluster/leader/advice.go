@@ -98,7 +98,7 @@ func (a *adviser) diskProblem(node volume.NodeID, name string, d volume.DiskRepo
 		return p
 	}
 	if _, blocked := a.blockingProblem(drain.Volume); blocked {
-		return withFirstStep(p, "repair the disk, and stop weedd there while you unmount it; otherwise make sure that it is permanently lost (%s)", drain.Why)
+		return withFirstStep(p, "repair the disk, and stop weedd there while you unmount it; start weedd afterwards, since it also ends by itself if the disk of its state hangs; otherwise make sure that it is permanently lost (%s)", drain.Why)
 	}
 	return withFirstStep(p, "add a disk or a volume server that can take its copies (%s)", drain.Why)
 }
