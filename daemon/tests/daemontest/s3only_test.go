@@ -283,6 +283,7 @@ func TestCommandsNeedNoSettingsForTLS(t *testing.T) {
 				h.run(0, line+" --master "+scheme+h.node().Self.MasterHTTP)
 			}
 		}
+		newMove(t, h).imports(0, "--finish --yes", "held: no new access")
 		s3 := &http.Transport{DialContext: c.Dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 		res, err := (&http.Client{Transport: s3}).Get("https://" + h.node().Self.S3HTTP + "/_health")
 		if err != nil || res.StatusCode != http.StatusOK {
