@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"weedd/daemon/tests/daemontest"
 )
@@ -58,5 +59,20 @@ func TestAnImportDoesWithoutItsRecordWhileAMasterIsOlder(t *testing.T) {
 		m.imports(0, "", "later reports will lack")
 		m.imports(0, "logs --finish --yes")
 		m.imports(0, "--finish --as-is --yes", "not run: earlier runs of vault")
+	})
+}
+
+func TestAnImportSoonSaysThatEndingALockNeedsAllMasters(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		m := newMove(t, newS3BackupHost(t, 3))
+		m.old.s3("PUT", "/vault/deed?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
+		m.imports(0, "")
+		m.old.s3("PUT", "/vault/deed?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
+		m.c.Nodes[2].Kill()
+		began := time.Now()
+		m.imports(1, "--finish --yes", "all masters")
+		if took := time.Since(began); took > 90*time.Second { // of fake time
+			t.Errorf("it took %v", took)
+		}
 	})
 }

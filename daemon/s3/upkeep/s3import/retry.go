@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume/base/pace"
 )
@@ -19,6 +20,9 @@ type likelyDamage struct{ error }
 func (e likelyDamage) Unwrap() error { return e.error }
 
 const briefPatience = time.Second
+
+// restartPatience outlasts the restart of a master. If one stays down, the operator must learn soon that the import needs it.
+const restartPatience = 15 * time.Second
 
 // Repeat calls the source or the store until that succeeds, fails with an error that is not transient, or has failed for the
 // patience.
@@ -34,6 +38,9 @@ func Repeat(ctx context.Context, call func() error) error {
 		limit := patience
 		if _, ok := errors.AsType[likelyDamage](err); ok {
 			limit = briefPatience
+		}
+		if s3error.CodeOf(err) == s3error.ImportNeedsAllMasters {
+			limit = restartPatience
 		}
 		if time.Since(firstFailure) > limit || !pace.Sleep(ctx, pause) {
 			return cmp.Or(context.Cause(ctx), err)
