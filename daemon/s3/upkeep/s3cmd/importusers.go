@@ -145,7 +145,7 @@ func (r *importRun) importedFrom(ctx context.Context) (string, error) {
 func (r *importRun) checkUsers(ctx context.Context) (checks []s3import.Check) {
 	check := s3import.Check{Name: "users", Outcome: s3import.NotRun, Detail: "it needs --users"}
 	if r.bringsUsers() {
-		check.Detail = "the source's users are as they were brought"
+		check.Detail = "the source's users are as they were brought; the section Users names any key of weedd that differs from them"
 		check.End(r.compareUsers(ctx, &check))
 	}
 	if r.bringsUsers() || r.IsMinIO() {

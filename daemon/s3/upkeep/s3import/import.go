@@ -314,6 +314,7 @@ func (m *Import) Notes() []Note {
 		notes = append(notes, Note{"earlier runs", "A master has weedd 0.5.0, so later reports will lack what this run has found. Keep this one."})
 	}
 	if m.isMinIO {
+		notes = append(notes, Note{"later buckets", "In a bucket that a client creates here, an ACL can make an upload public, unless you set s3.like_minio."})
 		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys come only with --keys FILE. " +
 			"The check \"count\" finds them, but only once MinIO has counted them, which can take hours or days; see limit 24 in LIMITS.md."})
 	}
