@@ -274,7 +274,10 @@ func TestRunThatIsKilledLeavesARecordThatSaysSo(t *testing.T) {
 		l.wantCheck(l.begin().EarlierChecks(Importing), "earlier runs", Held, "")
 		l.put("b", text("b"))
 		l.around = func(call func() error) error {
-			if slices.Contains(l.requests, "GET /photos/b ") {
+			l.mu.Lock()
+			isKilled := slices.Contains(l.requests, "GET /photos/b ")
+			l.mu.Unlock()
+			if isKilled {
 				return context.Canceled
 			}
 			return call()
