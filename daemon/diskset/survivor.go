@@ -77,7 +77,7 @@ func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, 
 	case len(left) > 1:
 		return s, fmt.Errorf("%s each have a master, which is a majority unless their files are damaged; if they are, name the best one with --disk", strings.Join(left, " and "))
 	case chosen != "" && roster == nil:
-		return s, fmt.Errorf("%s is not mounted, or is none of a host's several disks; for a store with one directory, use --data", chosen)
+		return s, fmt.Errorf("%s is no working disk with a master; name another, or leave --disk out; for a store with one directory, use --data", chosen)
 	case chosen != "":
 		return s, fmt.Errorf("%s is no working disk with a master; name another, or leave --disk out; a clone counts only while its original is not mounted", chosen)
 	}
