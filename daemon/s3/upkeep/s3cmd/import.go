@@ -30,7 +30,7 @@ MinIO's users come too, with their secrets and policies.
      checks it by other means, shows the locks and what lifecycle rules would delete, and
      asks. Then the buckets take writes, and no import can ever change them again.
 
---compare makes those checks at any time, and changes nothing. After the finish it tells
+--compare makes those checks at any time, and changes no data. After the finish it tells
 whether something still writes to the source.
 
 Until the finish, --abort deletes the new buckets, with their locked versions. A bucket that
@@ -83,7 +83,7 @@ func newImportCommand() *cobra.Command {
 	f.StringVar(&o.ca, "ca", "", "PEM `file` with the CA certificates that verify the source (default: AWS_CA_BUNDLE, or the host's)")
 	f.StringVar(&o.region, "region", "", "`region` of the source (default: as for aws, or the one that the source names)")
 	f.StringVar(&o.keys, "keys", "", "`file` with a line BUCKET/KEY for each object that the source does not list")
-	f.BoolVar(&o.compare, "compare", false, "change nothing, and check that weedd has all that the source has, also after the finish")
+	f.BoolVar(&o.compare, "compare", false, "change no data, and check that weedd has all that the source has, also after the finish")
 	f.BoolVar(&o.dryRun, "dry-run", false, "change nothing, and report what would happen")
 	f.BoolVar(&o.follow, "follow", false, "keep copying what changes, until Ctrl-C")
 	f.BoolVar(&o.finish, "finish", false, "make the last pass, and open the buckets for writes")
