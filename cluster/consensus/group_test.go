@@ -676,6 +676,30 @@ func TestEachHangOfALeadersDiskEndsItsTermAsSoon(t *testing.T) {
 	})
 }
 
+// Otherwise volume servers go on reporting to it, and it refuses uploads for lack of the others.
+func TestALeaderWhoseDiskHangsEndsItsWorkOnceAnotherLeads(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disks := map[string]*hangingLogs{}
+		peers := newGroup(t, 3, func(o *Options) {
+			id := fmt.Sprint("member ", len(disks))
+			o.Stores, disks[id] = hangingStores(id)
+			o.CheckEvery, o.StuckAfter = 50*time.Millisecond, time.Hour
+		})
+		old := propose(t, peers, "a")
+		var works atomic.Bool
+		go old.Lead(t.Context(), func(ctx context.Context) {
+			works.Store(true)
+			<-ctx.Done()
+			works.Store(false)
+		})
+		testkit.AwaitTrue(t, "the leader works", works.Load)
+		defer disks[old.RaftID()].setHang()()
+		go old.Confirm(t.Context())
+		testkit.AwaitTrue(t, "its work has ended", func() bool { return !works.Load() })
+	})
+}
+
 // slowLogs is a disk that takes delay for each write of entries.
 type slowLogs struct {
 	raft.LogStore

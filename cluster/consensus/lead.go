@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -88,10 +89,18 @@ func (g *Group) currentTerm() *term {
 }
 
 // Lead calls f each time this node is elected, as soon as everything committed before is applied.
-// The context of f ends with the term, and f has returned before it is called again. Lead returns
-// when ctx ends or the Group closes, and f has returned.
+// The context of f ends with the term, or as soon as a later leader calls, and f has returned before it is
+// called again. Lead returns when ctx ends or the Group closes, and f has returned.
 func (g *Group) Lead(ctx context.Context, f func(context.Context)) {
 	g.lead(ctx, func(ctx context.Context) {
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		watcher.Go(func() {
+			g.awaitOvertaken(ctx)
+			cancel()
+		})
 		term, ok := g.passBarrier(ctx)
 		if !ok {
 			return
@@ -100,6 +109,21 @@ func (g *Group) Lead(ctx context.Context, f func(context.Context)) {
 			f(ctx)
 		}
 	})
+}
+
+// awaitOvertaken returns once a later leader has called, or ctx ends. Raft itself cannot end a term while the disk hangs.
+func (g *Group) awaitOvertaken(ctx context.Context) {
+	for {
+		changed := g.changed.Wait()
+		if g.isOvertaken() {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // lead calls f once in each term in which this node leads, until ctx ends or the Group closes.
