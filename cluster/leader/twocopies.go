@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -29,10 +30,21 @@ func (t *term) refuseTwoCopies(spec volume.Spec, err error) error {
 	switch {
 	case (isTemporary || awaitsReports) && t.shortages.age(spec, time.Now()) < placePatience:
 		return nil
+	case !t.topo.AllReported() && t.provesDeposed(): // the missing nodes may report to a new leader
+		return &cluster.NotLeaderError{}
 	case errors.Is(err, volume.ErrUnavailable):
 		return fmt.Errorf("%w now: %v", volume.ErrUnsatisfiable, err)
 	}
 	return err
+}
+
+// provesDeposed asks the other masters whether this one still leads, and reports whether it does not.
+// It waits for placePatience at most.
+func (t *term) provesDeposed() bool {
+	ctx, cancel := context.WithTimeout(t.ctx, placePatience)
+	defer cancel()
+	err := t.opt.ConfirmLeadership(ctx)
+	return errors.Is(err, volume.ErrNotLeader) || t.ctx.Err() != nil
 }
 
 // shortages remembers since when each spec has waited for a place for two copies. So a shortage that lasts

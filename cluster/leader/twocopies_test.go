@@ -80,6 +80,25 @@ func TestANodeThatIsDownIsNoPlaceAndIsNotAwaited(t *testing.T) {
 	})
 }
 
+// Masters are not ready while they elect another leader. The old one learns of that last if its disk hangs.
+func TestADeposedLeaderDoesNotSayThatThereIsNoPlace(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := newLab(t, "a", "b")
+		time.Sleep(5 * time.Second) // a young leader waits for more nodes
+		l.gossip("b", func(n *cluster.Node) { n.Ready = false })
+		time.Sleep(time.Second)
+		if _, err := l.current().Grow(t.Context(), wantsTwo); !errors.Is(err, volume.ErrUnsatisfiable) {
+			t.Errorf("while it leads: %v", err)
+		}
+		l.mu.Lock()
+		l.doubt = &cluster.NotLeaderError{}
+		l.mu.Unlock()
+		if _, err := l.current().Grow(t.Context(), wantsTwo); !errors.Is(err, volume.ErrNotLeader) {
+			t.Errorf("once it is deposed: %v", err)
+		}
+	})
+}
+
 var loneWriteCases = []problemCase{
 	{is: "lone-writes", says: "acknowledged 17 writes with only one copy", cause: func(t *testing.T) (*lab, func()) {
 		l, laggard := withLaggard(t, "a", "b")
