@@ -220,7 +220,7 @@ func changedFilesProblems(volumes []placement.Volume, hasS3 bool) []cluster.View
 	return []cluster.ViewProblem{p}
 }
 
-const saveChangedFiles = "if no other copy replaces a changed one, save its files with weedd volume export; limit 17 in LIMITS.md says when it can be used again"
+const saveChangedFiles = "if no other copy replaces a changed one, save its files with weedd volume export"
 
 // adviseOnUnusedFiles puts a step before all advice to give up a volume, while one may have a copy that was changed, or could not be opened.
 func adviseOnUnusedFiles(problems []cluster.ViewProblem) {

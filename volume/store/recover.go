@@ -481,11 +481,13 @@ func truncateIfLonger(f vfs.File, size int64) (bool, error) {
 
 // isDamagedNotReplaced tells why the last MiB that c covers has the wrong checksum: it reports true
 // for damage, and false if another program has replaced the file. A new file would have good records
-// at other offsets. So it is damage if some records there are bad, while at least half of the headers
-// are where .idx says. A damaged copy stays ours, so that it can be repaired from another one.
+// at other offsets. So it is damage if at least half of the headers there are where .idx says, and either
+// some records are bad, or the last one has the end and the time that c has noted. A damaged copy stays
+// ours, so that it can be repaired from another one.
 func (v *Volume) isDamagedNotReplaced(c *format.Checkpoint) (bool, error) {
 	from := format.BlockStart(c.Committed - 1)
 	rows, bad, placed, misplaced := int64(0), 0, 0, 0
+	endsAsNoted := false
 	var rec []byte
 	var n needle.Needle
 	err := format.EachRow(v.idx.file, 0, func(row format.Row, _ []byte) bool {
@@ -504,6 +506,7 @@ func (v *Volume) isDamagedNotReplaced(c *format.Checkpoint) (bool, error) {
 		if err != nil || format.DecodeMatching(&n, row, rec) != nil {
 			bad++
 		}
+		endsAsNoted = end == c.Committed && n.AppendedAt == c.Appended
 		if h := needle.ParseHeader(rec); err == nil && h.Key == row.Key && h.Size == row.BodySize() {
 			placed++
 		} else {
@@ -511,5 +514,5 @@ func (v *Volume) isDamagedNotReplaced(c *format.Checkpoint) (bool, error) {
 		}
 		return true
 	})
-	return err == nil && bad > 0 && placed >= misplaced, err
+	return err == nil && (bad > 0 || endsAsNoted) && placed >= misplaced, err
 }

@@ -95,6 +95,25 @@ func TestScrubRepairsWhatIsBad(t *testing.T) {
 	must(t, fullCheck(w.fs, w.v))
 }
 
+// No checksum of a record covers its cookie or its name, so all records still look good.
+func TestARestartDoesNotTakeDamageForAnotherProgramsWrite(t *testing.T) {
+	t.Parallel()
+	w := newTwin(t)
+	last, _ := w.v.Lookup(4)
+	for name, at := range map[string]int64{"cookie": last.Offset, "name": last.Offset + 27} {
+		must(t, w.s.Close())
+		flip(t, w.fs, "/d/7.dat", at)
+		w.s = openStore(t, w.fs)
+		var err error
+		if w.v, err = w.s.Volume(7); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if found := w.scrub(t); len(found) != 1 || !found[0].Repaired {
+			t.Errorf("%s: %+v", name, found)
+		}
+	}
+}
+
 // A wrong row in .idx, and its effect on the index in memory, is corrected from
 // the record.
 func TestScrubMendsTheIndex(t *testing.T) {

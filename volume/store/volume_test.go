@@ -369,7 +369,11 @@ func TestACopyThatAnotherProgramChangedIsForeign(t *testing.T) {
 	for name, change := range map[string]func(f vfs.File, end int64) error{
 		"another revision": func(f vfs.File, _ int64) error { _, err := f.WriteAt([]byte{0, 1}, 4); return err },
 		"shorter":          func(f vfs.File, end int64) error { return f.Truncate(end - 48) },
-		"other records":    func(f vfs.File, end int64) error { _, err := f.WriteAt([]byte("!!"), end-48); return err },
+		"other records": func(f vfs.File, end int64) error {
+			_, errCookie := f.WriteAt([]byte("!!"), end-48)
+			_, errTime := f.WriteAt([]byte("!!"), end-10)
+			return errors.Join(errCookie, errTime)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
