@@ -248,7 +248,7 @@ func definingTarget(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		metadata.Replica: f.String("replica", "", "`URL` of a bucket of another weedd, as https://HOST:9000/BUCKET"),
 	}
 	f.StringVar(&o.form, "form", "", "`form` of a webhook's messages: amazon, which is the default, or minio")
-	f.BoolVar(&o.exact, "exact", false, "send keys, metadata and token exactly as MinIO does; turned on when a webhook's form becomes minio")
+	f.BoolVar(&o.exact, "exact", false, "send objects' keys, their metadata and the token exactly as MinIO does; turned on when a webhook's form becomes minio")
 	f.StringSliceVar(&o.buckets, "buckets", nil, "only these `buckets` may send events to the webhook; separated by commas, empty for all")
 	f.StringVar(&o.secretFile, "secret-file", "", "`file` with the secret of a webhook, instead of a new one")
 	f.BoolVar(&o.bearer, "bearer", false, "send a webhook's secret as a bearer token, instead of signing with it")
