@@ -45,6 +45,9 @@ func swapDisks(w *world, h *host, s step) {
 		w.startLater(s.lasts, h)
 	}
 	a.medium, b.medium = b.medium, a.medium
+	if h != other { // each loses a disk suddenly, and gets copies that their volumes go on without (limit 9)
+		h.wasLeftBehind, other.wasLeftBehind = true, true
+	}
 }
 
 // volumeFiles returns the files of volumes on a disk that are not empty, and their names in order.

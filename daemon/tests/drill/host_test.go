@@ -41,7 +41,7 @@ type host struct {
 	startedAt      time.Time
 	unpoweredSince time.Time // zero unless it has not started since a power cut
 	diskRestored   bool      // a disk was rolled back without the ledger, which may have forgotten its copies
-	wasLeftBehind  bool      // it once had no power for so long that its volumes went on without it
+	wasLeftBehind  bool      // the volumes of its copies once went on without them, after a power cut or the move of a disk
 	lacksMetadata  bool      // in this chapter it has had no metadata of S3, or damaged metadata
 	hasCrashImage  bool      // see freezeMetadata
 	doomedUploads  int       // acknowledged ones behind a damaged entry of its log of the metadata
