@@ -13,7 +13,7 @@ import (
 type Room struct {
 	Bytes  int64 `json:"bytes"` // of one copy
 	Copies int   `json:"copies"`
-	Free   int64 `json:"free_bytes"` // on all disks that take writes
+	Free   int64 `json:"free_bytes"` // on all disks that take writes, without what they must keep free
 	Fits   bool  `json:"fits"`
 }
 
@@ -47,7 +47,7 @@ func freeBytesOf(n cluster.ViewNode) (free int64) {
 	counted := map[string]bool{}
 	for _, d := range n.Disks {
 		if n.Alive && d.Fenced == "" && !d.Missing && !counted[d.Device] {
-			free += int64(d.FreeB)
+			free += max(0, int64(d.FreeB)-int64(d.MinFreeB))
 			counted[d.Device] = d.Device != "" // directories on one device share its space; an unknown device is taken for a new one
 		}
 	}

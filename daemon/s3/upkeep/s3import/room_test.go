@@ -19,6 +19,7 @@ func TestRoomCountsEachDiskOnceAndOneCopyOnAHost(t *testing.T) {
 	}{
 		"three hosts":       {[]cluster.ViewNode{host(a), host(a), host(a)}, 135, 2, true},
 		"the reserve":       {[]cluster.ViewNode{host(a), host(a), host(a)}, 136, 2, false},
+		"a small disk":      {[]cluster.ViewNode{host(volume.DiskReport{FreeB: 372, MinFreeB: 72})}, 300, 1, false},
 		"two disks":         {[]cluster.ViewNode{host(a, b)}, 180, 1, true},
 		"one disk twice":    {[]cluster.ViewNode{host(a, a)}, 91, 1, false},
 		"one host is large": {[]cluster.ViewNode{host(a, b), host(volume.DiskReport{FreeB: 10})}, 20, 2, false},
