@@ -137,8 +137,10 @@ func detailsOf(b *s3import.Bucket) (lines []string) {
 		for _, example := range f.Examples {
 			lines = append(lines, "    "+describeFinding(b.Name, example))
 		}
-		if unlisted := f.Count - int64(len(f.Examples)); unlisted > 0 {
-			lines = append(lines, fmt.Sprintf("    and %d more; --list prints each when it is found", unlisted))
+		if more := f.Count - int64(len(f.Examples)); more > 0 && f.Kind == s3import.Unlisted { // a pass only counts these
+			lines = append(lines, fmt.Sprintf("    and %d more", more))
+		} else if more > 0 {
+			lines = append(lines, fmt.Sprintf("    and %d more; --list prints each when it is found", more))
 		}
 	}
 	return lines

@@ -68,6 +68,8 @@ func (k Kind) counts(n int64) Counts {
 	return Counts{}
 }
 
+const refusesSSE = "Uploads that ask for SSE-S3 get 501 until encryption is on."
+
 var explanations = map[Kind]string{
 	Unstorable:  "These do not come, because they are beyond a limit of weedd. An older version may show in their place.",
 	CustomerKey: "These do not come, because only their application has their encryption key (SSE-C). An older version may show in their place.",
@@ -76,11 +78,11 @@ var explanations = map[Kind]string{
 
 	Changed:     "These changed while they were read. The next pass brings them.",
 	Failed:      "These could not be read from the source. The next pass tries again.",
-	Unlisted:    "The source has versions that its listing left out. weedd keeps its copies, but may lack others. If --keys has brought them, give it in every run.",
+	Unlisted:    "The source has these, but its listing left them out. weedd keeps its copies, but may lack others. If --keys has brought them, give it in every run.",
 	SourceEmpty: "The source lists nothing, and may have lost its bucket, so nothing was removed.",
 
 	OtherClass:      "These have another storage class or tier at the source, and become STANDARD. Those in an archive must be restored there first.",
-	Decrypted:       "The source encrypts these, but weedd stores them unencrypted. To keep them encrypted, first turn encryption on; see weedd s3 encryption --help.",
+	Decrypted:       "The source encrypts these, but weedd stores them unencrypted. " + refusesSSE + " Turn it on before the import; see weedd s3 encryption --help.",
 	EncodedMetadata: "These have user metadata that is not ASCII. weedd returns it encoded by RFC 2047, as Amazon does.",
 	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one. Write them again at the source.",
 	OtherParts:      "These keep their ETags, but get other parts and lose a checksum of parts. Each was read twice to verify it.",
@@ -178,8 +180,11 @@ func (t *tally) count(more Counts) {
 	t.result.add(more)
 }
 
-func (t *tally) note(kind Kind, o *metadata.Object, detail string) {
-	t.count(kind.counts(1))
+func (t *tally) note(kind Kind, o *metadata.Object, detail string) { t.noteMany(kind, 1, o, detail) }
+
+// noteMany notes n versions, with o as their only example.
+func (t *tally) noteMany(kind Kind, n int64, o *metadata.Object, detail string) {
+	t.count(kind.counts(n))
 	f := Finding{Kind: kind, Key: o.Key, Version: o.SourceID, Detail: detail}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -188,7 +193,7 @@ func (t *tally) note(kind Kind, o *metadata.Object, detail string) {
 		t.result.Findings = slices.Insert(t.result.Findings, i, Findings{Kind: kind})
 	}
 	same := &t.result.Findings[i]
-	same.Count++
+	same.Count += n
 	if len(same.Examples) < maxExamples {
 		same.Examples = append(same.Examples, f)
 	}

@@ -89,6 +89,17 @@ func TestWrongListingDeletesNothing(t *testing.T) {
 	}
 }
 
+func TestEachVersionThatAListingLeavesOutIsCounted(t *testing.T) {
+	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
+		for _, key := range []string{"p", "p/a", "p/b"} {
+			l.put(key, text(key))
+		}
+		l.settle()
+		l.hides = func(key string, _ *sourceVersion) bool { return key != "p" }
+		l.expect(l.run(), map[Kind]int64{Unlisted: 2})
+	})
+}
+
 func TestMarkerThatTheSourceDeniesButListsByItsKeyStays(t *testing.T) {
 	inLab(t, habits{likeSeaweed: true}, metadata.VersioningEnabled, func(t *testing.T, l *passLab) {
 		l.put("a", text("a"))

@@ -2,7 +2,6 @@ package s3import
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -68,7 +67,7 @@ func (s *strays) finish(ctx context.Context) error {
 	const hasEnded = true
 	err := s.settle(ctx, hasEnded)
 	if err == nil && s.unlisted > 0 && !s.CountOnly {
-		s.note(Unlisted, &s.example, fmt.Sprintf("%d in all", s.unlisted))
+		s.noteMany(Unlisted, int64(s.unlisted), &s.example, "")
 	}
 	return err
 }
