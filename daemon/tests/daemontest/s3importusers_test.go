@@ -105,6 +105,25 @@ func TestRevokedSecretsDoNotWorkAgainAfterAnImport(t *testing.T) {
 	})
 }
 
+func TestKeysThatDifferAreReportedUntilAnImportFindsThemMended(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		m := newUserMove(t, newS3BackupHost(t, 1))
+		outdated := m.operatorsFile(m.setUsers("app1", "leaver"))
+		m.imports(0, "--iam "+outdated)
+		m.setUsers("app1")
+		m.imports(1, "--compare --users", "differs: users")
+		m.imports(0, "--iam "+outdated)
+		m.imports(1, "--compare", "differs: users: an earlier run", "key leaver is gone")
+		m.imports(1, "--finish --yes --iam "+m.operatorsFile(m.setUsers("app1")), "differs: users", "no bucket was finished")
+		for range 2 {
+			m.imports(1, "logs --finish --as-is --yes", "logs: finished at", "differs: users", "key leaver")
+		}
+		m.imports(0, "--users")
+		m.wantReaders("app1")
+		m.imports(0, "--finish --as-is --yes")
+	})
+}
+
 func TestAnImportKeepsASecretThatWasReplacedHere(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		m := newUserMove(t, newS3BackupHost(t, 1))
@@ -112,6 +131,8 @@ func TestAnImportKeepsASecretThatWasReplacedHere(t *testing.T) {
 		m.imports(0, "--users")
 		m.admin(0, "key set app1 --access-key app1 --secret-file "+m.operatorsFile("a-better-secret"))
 		m.imports(1, "--users", "other access keys or secrets")
+		m.imports(1, "logs --finish --as-is --yes", "differs: users", "weedd s3 key remove app1")
+		m.imports(1, "--finish --yes --users", "differs: users", "vault: finished at")
 		m.wantReaders("")
 	})
 }
@@ -123,6 +144,8 @@ func TestNewAccessRefusesTheFinishOfAnImport(t *testing.T) {
 		m.export.Store("")
 		m.old.admin(0, "key disable app1")
 		m.imports(1, "--finish --yes --iam "+file, "no bucket was finished", "access key app1 may do more here", "HEAD of logs/today (403 at the source, 200 here)")
+		m.imports(1, "--compare", "differs: no new access: an earlier run")
+		m.imports(1, "vault --finish --as-is --yes", "differs: no new access")
 		m.old.admin(0, "key enable app1")
 		m.imports(0, "--finish --yes --iam "+file, "not run", "may be out of date")
 	})

@@ -114,6 +114,9 @@ func detailsOf(b *s3import.Bucket) (lines []string) {
 	if !b.Finished.IsZero() {
 		add("finished at %s", b.Finished.Format(time.RFC3339))
 	}
+	if b.EarlierCount != "" {
+		add("in an earlier run, %s. Unless the others were deleted, overwritten or brought since, they are hidden or damaged at the source.", b.EarlierCount)
+	}
 	addRetentions := func(mode metadata.LockMode, r s3import.Retentions) {
 		if r.Versions > 0 {
 			add("%s retained, the longest until %s, in the mode %s", volume.Count(r.Versions, "version"), r.Until.Format(time.RFC3339), mode)

@@ -96,12 +96,15 @@ func (r *importRun) work(ctx context.Context) error {
 		if r.finish { // a repetition must not turn the exit code into 0
 			r.report.Checks = r.EarlierChecks(s3import.Finished)
 		}
+		if r.finish && !r.bringsUsers() {
+			r.report.Checks = r.WithShared(r.report.Checks, s3import.Finished)
+		}
 		return r.addUsers(ctx)
 	case r.abort:
 		return r.abortAll(ctx)
 	case r.asIs:
-		unasked := s3import.Check{Name: "comparison with the source", Outcome: s3import.NotRun, Detail: "--as-is does not ask the source"}
-		r.report.Checks = append(r.EarlierChecks(s3import.Importing), unasked)
+		unasked := s3import.Check{Name: "comparison with the source", Outcome: s3import.NotRun, Detail: "--as-is does not ask the source, so secrets that it has revoked since the last run still work here"}
+		r.report.Checks = r.WithShared(append(r.EarlierChecks(s3import.Importing), unasked), s3import.Importing)
 		return r.askAndFinish(ctx)
 	}
 	// The last pass is to be short, so it does without a survey if it can.
@@ -148,7 +151,14 @@ func (r *importRun) check(ctx context.Context, ofBuckets func(context.Context) (
 
 // addUserChecks checks the users anew. It fails if any check of the report rules out the finish.
 func (r *importRun) addUserChecks(ctx context.Context) error {
-	r.report.Checks = slices.Concat(r.bucketChecks, r.checkUsers(ctx))
+	shared := r.checkUsers(ctx)
+	r.report.Checks = slices.Concat(r.bucketChecks, shared)
+	for _, check := range shared {
+		if err := r.SaveShared(ctx, check); err != nil {
+			return err
+		}
+	}
+	r.report.Checks = r.WithShared(r.report.Checks, s3import.Importing)
 	if slices.ContainsFunc(r.report.Checks, s3import.Check.RefusesFinish) {
 		return r.report.failedChecks()
 	}
@@ -200,6 +210,9 @@ func (r *importRun) copy(ctx context.Context) error {
 		return err
 	})
 	r.meter.Done()
+	if err == nil {
+		err = r.recordUsers(ctx)
+	}
 	if err != nil || !r.follow {
 		return err
 	}
@@ -248,7 +261,7 @@ func (r *importRun) askAndFinish(ctx context.Context) error {
 		if r.asIs {
 			action += ", without what has not been copied yet"
 		} else if r.report.failedChecks() != nil {
-			action += ", although MinIO has counted more than has come"
+			action += ", although a check differs"
 		}
 		if command.Consent(r.cmd, false, action) != nil {
 			return command.UsageError("no bucket was finished; to %s, answer yes at a terminal, or add --yes", action)

@@ -24,6 +24,8 @@ import (
 // usersPause is the least time between two fetches of --follow.
 const usersPause = 5 * time.Minute
 
+const usersCheck = "users"
+
 // userOptions are the flags of s3 import that concern users.
 type userOptions struct {
 	iam        string
@@ -32,8 +34,9 @@ type userOptions struct {
 
 // userState is what a run knows of the source's users.
 type userState struct {
-	users     *minioiam.Export // from the file, or as last brought; may be nil
-	broughtAt time.Time
+	users      *minioiam.Export // from the file, or as last brought; may be nil
+	broughtAt  time.Time
+	isRecorded bool // the buckets' records say how the keys were last brought
 }
 
 // userReport is the part of the report that concerns users.
@@ -97,13 +100,33 @@ func (r *importRun) addUsers(ctx context.Context) error {
 	}
 	if !isRepeated || len(r.users.Differences(users)) > 0 { // each comparison of secrets is an event
 		result, err := r.applyUsers(ctx, users, minioiam.Options{DryRun: r.dryRun, Follow: r.fetchUsers && len(r.Pending()) > 0})
-		r.report.Users = &result
+		r.report.Users, r.isRecorded = &result, false
 		if err != nil {
 			return err
 		}
 	}
 	r.users, r.broughtAt = users, time.Now()
 	return nil
+}
+
+// recordUsers saves which keys addUsers has left different, for a finish that does not look at the users.
+func (r *importRun) recordUsers(ctx context.Context) error {
+	if r.report.Users == nil || r.isRecorded {
+		return nil
+	}
+	check := s3import.Check{Name: usersCheck, Outcome: s3import.Held, Partial: !r.fetchUsers}
+	noteUnmatched(&check, r.report.Users)
+	err := r.SaveShared(ctx, check)
+	r.isRecorded = err == nil
+	return err
+}
+
+// noteUnmatched notes the keys that no import can mend. The operator may want them so, so they allow the finish.
+func noteUnmatched(check *s3import.Check, result *minioiam.Result) {
+	for _, sentence := range result.Unmatched() {
+		check.Differ("%s", sentence)
+		check.Detail, check.AllowsFinish = "these keys are not as at the source", true
+	}
 }
 
 func (r *importRun) readUsers(ctx context.Context) (*minioiam.Export, error) {
@@ -143,9 +166,9 @@ func (r *importRun) importedFrom(ctx context.Context) (string, error) {
 
 // checkUsers compares the users of both sides, and what they may read. It changes nothing.
 func (r *importRun) checkUsers(ctx context.Context) (checks []s3import.Check) {
-	check := s3import.Check{Name: "users", Outcome: s3import.NotRun, Detail: "it needs --users"}
+	check := s3import.Check{Name: usersCheck, Outcome: s3import.NotRun, Detail: "it needs --users"}
 	if r.bringsUsers() {
-		check.Detail = "the source's users are as they were brought; the section Users names any key of weedd that differs from them"
+		check.Detail = "weedd's keys agree with a fresh export"
 		check.End(r.compareUsers(ctx, &check))
 	}
 	if r.bringsUsers() || r.IsMinIO() {
@@ -154,26 +177,32 @@ func (r *importRun) checkUsers(ctx context.Context) (checks []s3import.Check) {
 	return append(checks, r.checkAccess(ctx))
 }
 
-// compareUsers compares a fresh export with the one that this run has brought, or else with weedd's keys.
+// compareUsers compares a fresh export with the one that this run has brought, and with weedd's keys.
 func (r *importRun) compareUsers(ctx context.Context, check *s3import.Check) error {
 	fresh, err := r.adminAPI().Fetch(ctx)
 	switch {
 	case err != nil && r.fetchUsers:
 		return fmt.Errorf("fetch the users: %v", err) // not wrapped: with --users a refusal is a failure too
 	case err != nil:
+		check.Partial = true
+		noteUnmatched(check, cmp.Or(r.report.Users, &minioiam.Result{}))
 		return fmt.Errorf("the source gives no export, so %s may be out of date; it is from %s: %w", r.iam, r.users.Written().Format(time.RFC3339), err)
 	}
-	var differences []string
 	if r.broughtAt.IsZero() {
-		var result minioiam.Result
-		result, err = r.applyUsers(ctx, fresh, minioiam.Options{DryRun: true, Follow: true})
-		r.users, differences = fresh, result.Differences()
-	} else {
-		differences = r.users.Differences(fresh)
+		r.users = fresh
 	}
-	for _, d := range differences {
-		check.Differ("%s", d)
-		check.Detail = "until the finish, an import with --users and without --iam brings the source's changes"
+	result, err := r.applyUsers(ctx, fresh, minioiam.Options{DryRun: true, Follow: true})
+	changes := r.users.Differences(fresh)
+	if len(changes) == 0 {
+		changes = result.Changes()
+	}
+	for _, sentence := range changes {
+		check.Differ("%s", sentence)
+	}
+	noteUnmatched(check, &result)
+	if len(changes) > 0 {
+		check.Detail = "an import with --users and without --iam brings the source's changes, or prints the commands that do"
+		check.AllowsFinish = false
 	}
 	return err
 }
@@ -193,6 +222,7 @@ func (r *importRun) checkAccess(ctx context.Context) (check s3import.Check) {
 		c.Keys = r.users.Keys()
 	}
 	check, r.report.Access = c.Run(ctx)
+	check.Partial = r.users == nil
 	return check
 }
 

@@ -36,6 +36,8 @@ type Bucket struct {
 	// these say what would change. Before any pass, the counts say what weedd has.
 	Counts
 	Findings []Findings `json:"findings,omitempty"`
+	// EarlierCount is the latest count of MinIO that an earlier run has found too high, as a sentence.
+	EarlierCount string `json:"earlier_count,omitempty"`
 
 	Locks // known after a thorough pass, and after Import.Preview
 
@@ -57,6 +59,7 @@ type Bucket struct {
 	saved       string
 	isWhole     bool
 	problems    []Check
+	surplus     string // the EarlierCount of later runs
 }
 
 // newBucket decides the state by what weedd has under the name, which may be nil.

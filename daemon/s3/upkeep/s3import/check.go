@@ -27,6 +27,10 @@ type Check struct {
 	Detail      string   `json:"detail,omitempty"` // what was compared, what to do, or why it did not run
 	Differences int64    `json:"differences,omitempty"`
 	Examples    []string `json:"examples,omitempty"` // the first few differences
+	// Partial says that it had to do without the source's present users. So it cannot refute what a full check has found.
+	Partial bool `json:"partial,omitempty"`
+	// AllowsFinish leaves it to the operator whether to finish despite the differences.
+	AllowsFinish bool `json:"-"`
 }
 
 // Differ notes one difference.
@@ -56,9 +60,8 @@ func (c *Check) End(err error) {
 // IsProblem reports whether the check makes the exit code 1.
 func (c Check) IsProblem() bool { return c.Outcome == Differs || c.Failed }
 
-// RefusesFinish reports whether the check keeps the import from being finished. A count that differs may only lag, so the
-// operator decides.
-func (c Check) RefusesFinish() bool { return c.Failed || c.Outcome == Differs && c.Name != countCheck }
+// RefusesFinish reports whether the check keeps the import from being finished.
+func (c Check) RefusesFinish() bool { return c.Failed || c.Outcome == Differs && !c.AllowsFinish }
 
 var errNotOffered = errors.New("the source answers with something else than was asked for")
 

@@ -9,8 +9,6 @@ import (
 	"weedd/volume"
 )
 
-const countCheck = "count"
-
 // census counts versions and delete markers that come by key. It leaves out those that are newer than MinIO's count, since they
 // would make up for missing ones.
 type census struct {
@@ -57,9 +55,9 @@ func (m *Import) askUsage(ctx context.Context) *usage {
 	return u
 }
 
-// check compares MinIO's count of a bucket with what the import knows of.
+// check compares MinIO's count of a bucket with what the import knows of. It notes a surplus in b.
 func (u *usage) check(b *Bucket, known census) Check {
-	c := Check{Name: countCheck, Bucket: b.Name, Outcome: NotRun}
+	c := Check{Name: "count", Bucket: b.Name, Outcome: NotRun}
 	if u == nil {
 		c.Detail = "only MinIO tells its own counts"
 		return c
@@ -79,7 +77,8 @@ func (u *usage) check(b *Bucket, known census) Check {
 	case !isCounted:
 		c.Detail = "MinIO has not counted this bucket yet" + later
 	case theirs > ours+b.Removed:
-		c.Outcome = Differs
+		c.Outcome, c.AllowsFinish = Differs, true // the count may only lag
+		b.surplus = c.Detail
 		c.Detail += ". If the others were deleted or overwritten since, --compare holds once MinIO has counted again. " +
 			"Otherwise no listing shows them, as for keys below p/ while an object p exists. Before the finish, --keys FILE brings such keys"
 	case theirs != ours || known.hasNewer:

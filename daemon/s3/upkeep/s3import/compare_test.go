@@ -166,6 +166,19 @@ func TestKeysThatNoListingShowsAreCountedAndFollowTheSourceOnceNamed(t *testing.
 	})
 }
 
+func TestCountThatWasTooHighStaysInTheReport(t *testing.T) {
+	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
+		l.put("a", text("a"))
+		l.usage = `{"lastUpdate": "1999-06-01T00:00:00Z", "bucketsUsageInfo": {"photos": {"objectsCount": 2}}}`
+		l.wantCheck(l.mustProve(), "count", Differs, "")
+		l.usage = strings.Replace(l.usage, "2}", "1}", 1)
+		l.wantCheck(l.mustProve(), "count", Held, "")
+		if got := l.begin().Buckets[0].EarlierCount; !strings.Contains(got, "2 keys at 1999-06-01") {
+			t.Errorf("the last report has %q", got)
+		}
+	})
+}
+
 func TestLaterUploadsDoNotMakeUpForKeysThatNoListingShows(t *testing.T) {
 	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
 		l.put("p", text("p"))

@@ -19,7 +19,9 @@ import (
 type record struct {
 	IsWhole  bool       `json:"whole"` // the latest pass has reached its end
 	Findings []Findings `json:"findings,omitempty"`
-	Problems []Check    `json:"problems,omitempty"` // of the latest comparison
+	Problems []Check    `json:"problems,omitempty"` // of the latest comparison; those without a bucket are shared by all
+	// Surplus is never cleared, because MinIO's next count also leaves out what it can no longer read.
+	Surplus string `json:"surplus,omitempty"`
 }
 
 // encode leaves out examples until the record fits.
@@ -79,7 +81,49 @@ func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWho
 // saveProblems records the problems among the checks, for a later finish without the source.
 func (m *Import) saveProblems(ctx context.Context, b *Bucket, checks []Check) error {
 	problems := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Bucket != b.Name || !c.IsProblem() })
-	return m.changeRecord(ctx, b, func(r *record) { r.Problems = problems })
+	return m.changeRecord(ctx, b, func(r *record) {
+		shared := slices.DeleteFunc(r.Problems, func(c Check) bool { return c.Bucket != "" })
+		r.Problems, r.Surplus = append(problems, shared...), cmp.Or(b.surplus, r.Surplus)
+	})
+}
+
+// SaveShared records a check that concerns all buckets. Its differences stay until a later check finds them mended.
+func (m *Import) SaveShared(ctx context.Context, check Check) error {
+	for _, b := range m.Pending() {
+		if b.saved == "" || b.stored == nil || check.Outcome == NotRun {
+			continue
+		}
+		if err := m.changeRecord(ctx, b, func(r *record) { r.replaceShared(check) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *record) replaceShared(check Check) {
+	r.Problems = slices.DeleteFunc(r.Problems, func(old Check) bool { return old.Name == check.Name && (old.Partial || !check.Partial) })
+	if check.Outcome == Differs {
+		r.Problems = append(r.Problems, check)
+	}
+}
+
+// WithShared adds what SaveShared has recorded for the buckets in a state. That replaces a check which has found nothing.
+func (m *Import) WithShared(checks []Check, state State) []Check {
+	for _, b := range m.Buckets {
+		for _, old := range b.problems {
+			if b.State != state || old.Bucket != "" {
+				continue
+			}
+			old.Detail = "an earlier run has found this; --compare checks it again, and needs --users for MinIO's keys"
+			old.Failed, old.AllowsFinish = false, true
+			if i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == old.Name }); i < 0 {
+				checks = append(checks, old)
+			} else if !checks[i].IsProblem() {
+				checks[i] = old
+			}
+		}
+	}
+	return checks
 }
 
 // lastSaveTime is how long an interrupted run tries to save its findings.
@@ -117,6 +161,7 @@ func (m *Import) recall(ctx context.Context, b *Bucket) (err error) {
 		return err
 	}
 	b.isRecalled, b.isWhole, b.problems = true, r.IsWhole, r.Problems
+	b.EarlierCount = r.Surplus
 	for _, f := range r.Findings {
 		if b.Count(f.Kind) == 0 {
 			b.Findings = append(b.Findings, f)
@@ -147,8 +192,10 @@ func (m *Import) EarlierChecks(state State) (checks []Check) {
 		}
 		checks = append(checks, b.checkEarlierRuns())
 		for _, c := range b.problems {
-			c.Detail = "at the last comparison: " + c.Detail
-			checks = append(checks, c)
+			if c.Bucket != "" {
+				c.Detail = "at the last comparison: " + c.Detail
+				checks = append(checks, c)
+			}
 		}
 	}
 	return checks

@@ -40,25 +40,26 @@ type Key struct {
 }
 
 // Problems counts the keys that need the operator.
-func (r Result) Problems() (count int) {
+func (r Result) Problems() int { return len(r.Unmatched()) }
+
+// Unmatched names the keys that differ from the export until the operator acts, and says what to do.
+func (r Result) Unmatched() (sentences []string) {
 	for _, k := range r.Keys {
 		if k.Outcome == Disabled || k.Outcome == Exists || k.Outcome == Refused {
-			count++
+			sentences = append(sentences, fmt.Sprintf("key %s: %s", k.Name, strings.Join(k.Notes, " ")))
 		}
 	}
-	return count
+	return sentences
 }
 
-// Differences names the keys that a dry run has found to differ from the export.
-func (r Result) Differences() (sentences []string) {
+// Changes names the keys that a dry run would change.
+func (r Result) Changes() (sentences []string) {
 	for _, k := range r.Keys {
 		switch isChanged := slices.Contains(r.changed, k.Name); {
 		case isChanged && k.Outcome == Gone:
 			sentences = append(sentences, fmt.Sprintf("key %s is gone at the source", k.Name))
 		case isChanged:
 			sentences = append(sentences, fmt.Sprintf("key %s is new or has changed at the source", k.Name))
-		case k.Outcome == Exists, k.Outcome == Refused:
-			sentences = append(sentences, fmt.Sprintf("key %s: %s", k.Name, strings.Join(k.Notes, " ")))
 		}
 	}
 	return sentences
