@@ -45,7 +45,10 @@ func (r Result) Problems() int { return len(r.Unmatched()) }
 // Unmatched names the keys that differ from the export until the operator acts, and says what to do.
 func (r Result) Unmatched() (sentences []string) {
 	for _, k := range r.Keys {
-		if k.Outcome == Disabled || k.Outcome == Exists || k.Outcome == Refused {
+		switch k.Outcome {
+		case Disabled:
+			sentences = append(sentences, fmt.Sprintf("key %s waits for a review; an import with the users says why, and what to do", k.Name))
+		case Exists, Refused:
 			sentences = append(sentences, fmt.Sprintf("key %s: %s", k.Name, strings.Join(k.Notes, " ")))
 		}
 	}

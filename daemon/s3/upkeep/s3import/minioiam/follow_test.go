@@ -109,6 +109,20 @@ func TestAReviewLastsUntilItsReasonsChange(t *testing.T) {
 	l.expect("job", "!GetObject photos/a")
 }
 
+func TestAReviewEndsWhenTheUserIsDisabledAtTheSource(t *testing.T) {
+	l := newLab(t)
+	export := files{"groups": `{"g": {"status": "disabled", "members": ["u"]}}`}
+	l.follow(l.export(export), "u disabled")
+	if notes := fmt.Sprint(l.export(export).keys[0].notes); !strings.Contains(notes, "disable it at MinIO too") {
+		t.Error(notes)
+	}
+	export["users"] = `{"u": {"secretKey": "made-up-u", "status": "disabled"}}`
+	l.follow(l.export(export), "u updated")
+	if got := l.workingSecrets(); got != "" {
+		t.Errorf("these secrets work: %s", got)
+	}
+}
+
 func TestAnEditedKeyIsNotChanged(t *testing.T) {
 	for name, edit := range map[string]func(*lab){
 		"disabled":       func(l *lab) { l.edit("u", func(k *metadata.Key) { k.Disabled = true }) },

@@ -109,7 +109,8 @@ func (a *assets) holderOfUser(name string) holder {
 		case g.Status == "enabled":
 			attached = append(attached, strings.Split(a.groupPolicies[groupName].Policy, ",")...)
 		default:
-			h.doubts = append(h.doubts, fmt.Sprintf("User %q is in the disabled group %q, so MinIO refuses it everything. The key lacks that group's policies.", name, groupName))
+			h.doubts = append(h.doubts, fmt.Sprintf("User %q is in the disabled group %q, so the key lacks that group's policies. "+
+				"MinIO 2025-01 refuses such a user everything, but 2023-08 does not.", name, groupName))
 		}
 	}
 	slices.Sort(attached)
@@ -197,7 +198,8 @@ func (e *Export) add(h holder) {
 			notes = append(notes, "It is disabled, as at MinIO.")
 		} else if len(doubts) > 0 {
 			state = inReview + digestOf(doubts)
-			notes = append(notes, fmt.Sprintf("It is disabled for review. See its policies with: weedd s3 key policy list %s --json. If you agree: weedd s3 key enable %[1]s", key.Name))
+			notes = append(notes, fmt.Sprintf("It is disabled for review. See its policies with: weedd s3 key policy list %s --json. If you agree: weedd s3 key enable %[1]s", key.Name),
+				"If it is to stay disabled, disable it at MinIO too, and repeat the import with --users.")
 		}
 		notes = append(notes, metadata.DenialWarnings(key.Name, policies)...)
 		put := metadata.PutKey{Key: key.WithFirst(accessKeys[0]), Policies: policies, Whole: true}
