@@ -51,7 +51,8 @@ too, and try to connect to this host's ports. For the whole cluster, use "weedd 
 Doctor reads the configuration as "weedd run" does, and changes nothing. It works
 whether or not the daemon is running, even before its first start. Run it as root;
 otherwise it skips some checks and reports which. On a host without a configuration, it
-checks the running "weedd server" or "weed server" that has port 9333, as that one's user.
+checks the running store that has port 9333, as that one's user. That may be "weedd server",
+"weed server", or "weedd run" with its settings in variables.
 
 Exit codes: 0 if there are no errors (there may be warnings), 1 if there are errors,
 2 if the configuration is invalid and nothing could be checked.`,

@@ -18,7 +18,8 @@ import (
 	"weedd/daemon/weedflags"
 )
 
-// A daemon of `weedd server` or `weed server` has no file. So doctor reads its command line and its variables from /proc.
+// A daemon of `weedd server` or `weed server` has no file, nor has one that runs from variables.
+// So doctor reads its command line and its variables from /proc.
 
 // noFile stands for the path of the configuration if a daemon has none.
 const noFile = "none"
@@ -31,12 +32,17 @@ func (h host) examined(named string, stderr io.Writer) (*process, error) {
 	for _, proc := range doctor.ProcessesAtPort(config.DefaultMasterPort) {
 		args := readList(proc + "/cmdline")
 		parse := parserOf(argsForProgram(args[0], args[1:]))
-		if parse == nil || !sharesFiles(proc) {
+		its := host{h.config, h.data, readList(proc + "/environ")}
+		runsFromVariables := slices.Equal(args[1:], []string{"run"}) && its.hasConfig("")
+		if parse == nil && !runsFromVariables || !sharesFiles(proc) {
 			continue
 		}
 		fmt.Fprintf(stderr, "No configuration found, so this checks the store of process %s.\n", filepath.Base(proc))
 		if err := actAs(proc); err != nil {
 			return nil, fmt.Errorf("run doctor as the user of that process: %w", err)
+		}
+		if runsFromVariables {
+			return its.process("", stderr)
 		}
 		start, err := parse()
 		return &process{path: noFile, load: func() (config.Config, error) { return start.Load(os.Environ()) }}, err

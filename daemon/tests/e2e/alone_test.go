@@ -162,6 +162,12 @@ func mendingAlone(t *testing.T, binary string) {
 		t.Errorf("just after the takeover, the status hides the loss: %s", v.Health())
 	}
 	p.stop()
+
+	p.logs.Expect(warnings.NoClusterKey...)
+	p.typed, p.env = "exec weedd run", []string{"WEEDD_ROLES=master,volume", "WEEDD_ADDRESS=127.0.0.1", "WEEDD_DATA=/tmp/other"}
+	p.startWhole()
+	typed("weedd doctor --verbose | grep '^good *ports$'", 0, "this checks the store of process")
+	p.stop()
 }
 
 func releaseNumbered(number string) cluster.Release {
