@@ -475,11 +475,16 @@ func (d *Daemon) openTracer() {
 	d.closers.push(func() error { return d.tracer.Close(ended) })
 }
 
+// DoctorReasons is Reasons with the trouble of the metadata of S3. Reasons leaves that out, since the node still serves its volumes.
+func (d *Daemon) DoctorReasons() []string {
+	return append(d.Reasons(), doctor.MetadataReasons(d.viewMetadata(), d.dir.Node())...)
+}
+
 // doctorState returns what this node tells `weedd doctor`.
 func (d *Daemon) doctorState() doctor.State {
 	s := doctor.State{
 		Now: time.Now().UnixNano(), Node: string(d.dir.Node()), Release: d.opts.Version, ClusterID: d.dir.ClusterID(),
-		Reasons: d.Reasons(), Strangers: d.mesh.WrongKeyHosts(), Limits: doctor.OwnLimits(d.opts.Memory), Floating: d.Self().Floating,
+		Reasons: d.DoctorReasons(), Strangers: d.mesh.WrongKeyHosts(), Limits: doctor.OwnLimits(d.opts.Memory), Floating: d.Self().Floating,
 	}
 	for _, r := range d.disks() {
 		if trouble := r.Trouble(); trouble != "" && !r.Full { // doctor measures free space itself

@@ -32,11 +32,11 @@ func inspectDisks(ctx context.Context, cfg config.Config, inspect dirInspector, 
 	}
 	asking, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	answer, unanswered := diskset.Call(asking, cfg.Master.HTTP.Port, diskset.Request{})
+	answer, unanswered := diskset.Call(asking, cfg.Master.HTTP.Port, diskset.Request{Reasons: true})
 	all.Wait()
 	roster, disks := diskset.Judge(nil, sights)
 	if unanswered == nil {
-		disks = answer.Disks
+		disks, f.DiskReasons = answer.Disks, answer.Reasons
 	}
 	runs := !errors.Is(unanswered, diskset.ErrNoSupervisor)
 	f.Expect, home.Runs = 0, runs

@@ -19,6 +19,7 @@ type Request struct {
 	Step    *Step   `json:"step,omitempty"`
 	Restart string  `json:"restart,omitempty"` // the path of a disk whose node must restart, to open the copies that were rescued
 	DryRun  bool    `json:"dry_run,omitempty"`
+	Reasons bool    `json:"reasons,omitempty"` // asks for Answer.Reasons
 }
 
 // An Answer has the disks as they are after a Request.
@@ -26,6 +27,8 @@ type Answer struct {
 	cluster.HostDisks
 	Refusal string   `json:"refusal,omitempty"`
 	Masters []string `json:"ask_masters,omitempty"` // of other hosts, while this one has none that works
+
+	Reasons map[string][]string `json:"reasons,omitzero"` // why the nodes of disks are not ready, by path
 
 	Old     cluster.HostDisk `json:"old,omitzero"`              // the member that a change removes or replaces
 	OldDirs []string         `json:"old_directories,omitempty"` // of the old node, after the last step of a conversion

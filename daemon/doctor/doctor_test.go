@@ -165,6 +165,8 @@ func TestFindings(t *testing.T) {
 		"floating only here":        {other(func(o *Other) { o.State.Floating = "" }), warn, "and not set at", "same address"},
 		"keepalived off":            {func(f *Facts) { f.Floating.Keepalived.Active = "failed" }, warn, "weedd-floating is not running", "enable --now weedd-floating"},
 		"keepalived disabled":       {func(f *Facts) { f.Floating.Keepalived.Enabled = false }, warn, "does not start at boot", "enable --now weedd-floating"},
+		"a disk is not ready":       {func(f *Facts) { f.DiskReasons = map[string][]string{"/srv/1": {"starting"}} }, fail, "disk /srv/1 is not ready: starting", "weedd status"},
+		"the daemon is silent":      {func(f *Facts) { f.Self = nil }, info, "whether weedd is ready", "weedd status"},
 		"not ready":                 {func(f *Facts) { f.Self.Reasons = []string{"no master leads"} }, fail, "not ready: no master leads", "weedd status"},
 	} {
 		f := fit()

@@ -45,6 +45,8 @@ type Facts struct {
 	OtherKey   bool   // the running daemon has another cluster key than the configuration
 	Self       *State // from the local daemon; nil if it was not asked
 	Others     []Other
+
+	DiskReasons map[string][]string // State.Reasons of the disks that have some, by path; nil unless a supervisor has answered
 }
 
 // A Port is a port that this node needs and another program uses.
@@ -67,7 +69,7 @@ type State struct {
 	Node      string   `json:"node"`
 	Release   string   `json:"release"`
 	ClusterID string   `json:"cluster_id,omitempty"`
-	Reasons   []string `json:"reasons,omitempty"`   // why it should get no requests
+	Reasons   []string `json:"reasons,omitempty"`   // why it should get no requests, and MetadataReasons
 	Disks     []string `json:"disks,omitempty"`     // directories with problems other than a full disk
 	Strangers []string `json:"strangers,omitempty"` // hosts that it hears with another cluster key
 	Members   []Member `json:"members"`             // all members of the cluster, including itself

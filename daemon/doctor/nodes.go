@@ -212,9 +212,3 @@ func checkClocks(f Facts, found *findings) {
 		found.warn("the kernel reports that this host's clock is not synchronized", "timedatectl set-ntp true (chrony or systemd-timesyncd does it)")
 	}
 }
-
-func checkReadiness(f Facts, found *findings) {
-	if f.Self != nil && len(f.Self.Reasons) > 0 {
-		found.fail("the node is not ready: "+strings.Join(f.Self.Reasons, "; "), "weedd status")
-	}
-}

@@ -66,8 +66,26 @@ func (s *supervisor) obey(ctx context.Context, c net.Conn) (a diskset.Answer, er
 	if i := slices.IndexFunc(s.workers, func(w *worker) bool { return w.fitnessFor(port{}) == ready }); i >= 0 && !s.isReady() {
 		a.Masters = s.workers[i].report.MastersElsewhere
 	}
+	if r.Reasons {
+		a.Reasons = s.reasonsByDisk()
+	}
 	a.HostDisks = s.host
 	return a, err
+}
+
+// reasonsByDisk says why the nodes of disks are not ready. It leaves out the faulty disks, whose state has the cause.
+func (s *supervisor) reasonsByDisk() map[string][]string {
+	reasons := map[string][]string{}
+	for _, d := range s.host.Members() {
+		switch w := s.workerAt(d.Path); {
+		case d.IsFaulty():
+		case w != nil && len(w.report.Reasons) > 0:
+			reasons[d.Path] = w.report.Reasons
+		case w == nil || !w.report.Ready:
+			reasons[d.Path] = []string{"starting"}
+		}
+	}
+	return reasons
 }
 
 // restart stops the node of the disk at path as planned, and waits until it runs again.

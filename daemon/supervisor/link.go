@@ -63,6 +63,7 @@ type report struct {
 	LeadsMetadata    bool
 	IsBlankMaster    bool
 	MastersElsewhere []string
+	Reasons          []string // for weedd doctor
 }
 
 // socketPair returns one end of a new pair of sockets as a connection, and the other as a file for a worker.

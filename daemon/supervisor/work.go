@@ -220,9 +220,9 @@ func (w *work) noteNode() {
 	if node != nil {
 		ready, trouble := len(node.Reasons()) == 0, node.DiskTrouble()
 		leads, masters := node.LeadsMetadata(), node.MastersElsewhere()
-		isBlank := node.IsBlankMaster()
+		isBlank, reasons := node.IsBlankMaster(), node.DoctorReasons()
 		w.change(func() {
-			w.report.IsBlankMaster = isBlank
+			w.report.IsBlankMaster, w.report.Reasons = isBlank, reasons
 			w.report.Ready, w.report.Trouble = ready, trouble
 			w.report.LeadsMetadata, w.report.MastersElsewhere = leads, masters
 		})

@@ -229,7 +229,7 @@ func (p *patient) isNotTold(texts ...string) {
 func (p *patient) typeIn(line string) (code int, output string) {
 	const weedd = `weedd() {
 		case $1 in
-		recover) command "$program" "$@" --config "$config" ;;
+		recover | doctor) command "$program" "$@" --config "$config" ;;
 		disk | drain | forget | takeover) command "$program" "$@" --master "$master" --timeout 90s ;;
 		*) command "$program" "$@" --master "$master" ;;
 		esac
@@ -596,6 +596,13 @@ func lostAndDamaged(p *patient) {
 	p.start()
 	p.told("see to it that the metadata of S3 has a leader")
 	p.isNotTold("weedd disk remove")
+	testkit.AwaitWithin(p.t, wholeWithin, "doctor names the damaged master", func() error {
+		<-p.pace
+		if _, said := p.typeIn("weedd doctor"); !regexp.MustCompile(`disk1 is not ready: .*stopped keeping the metadata`).MatchString(said) {
+			return errors.New(said)
+		}
+		return nil
+	})
 	for _, command := range []string{"replace", "remove"} {
 		p.refuses("bring that disk back if you can", "disk", command, p.disk(2), "--timeout", "2s", "--master", p.master())
 	}
