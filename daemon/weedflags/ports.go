@@ -1,10 +1,12 @@
 package weedflags
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"weedd/volume/base/textfile"
 )
@@ -42,9 +44,15 @@ func (t *translation) ports() {
 	why := fmt.Sprintf("derived from %s=%d", strings.TrimPrefix(from, "variable "), http)
 	if t.exists(file) {
 		data, err := t.read(file)
-		if err == nil {
-			_, err = fmt.Sscanf(string(textfile.Normalize(data)), "internal %d\ngossip %d\n", &internal, &gossip)
+		if errors.Is(err, syscall.EIO) {
+			t.faults.add(file, "cannot be read, because its disk has failed (%v); see the cause with dmesg, stop weedd, unmount the disk, check it with fsck, mount it again, and start weedd", syscall.EIO)
+			return
 		}
+		if err != nil {
+			t.faults.add(file, "cannot be read: %v", err)
+			return
+		}
+		_, err = fmt.Sscanf(string(textfile.Normalize(data)), "internal %d\ngossip %d\n", &internal, &gossip)
 		if err != nil || min(internal, gossip) < 1 || max(internal, gossip) > 65535 {
 			t.faults.add(file, "cannot be read as two lines, such as `internal %d` and `gossip %d`", firstPort, firstPort+1)
 			return

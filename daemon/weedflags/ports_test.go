@@ -3,6 +3,7 @@ package weedflags
 import (
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -55,6 +56,17 @@ func TestPortsAreKept(t *testing.T) {
 	}
 	if _, err := h.parse("volume", []string{"-dir=a"}); err == nil || !strings.HasPrefix(err.Error(), s.State+"/ports: ") {
 		t.Errorf("a file that says something else: %v", err)
+	}
+	for cause, want := range map[error]string{syscall.EIO: "its disk has failed", syscall.EACCES: "permission denied"} {
+		h.read = func(path string) ([]byte, error) {
+			if path == s.State+"/ports" {
+				return nil, cause
+			}
+			return read(path)
+		}
+		if _, err := h.parse("volume", []string{"-dir=a"}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("after %q: %v", cause, err)
+		}
 	}
 }
 
