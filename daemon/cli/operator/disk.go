@@ -269,8 +269,14 @@ func (o *diskRequester) checkOthersHaveAll(ctx context.Context, old cluster.Host
 		if shards, isCoded := vol.Shards(); isCoded && isHolder && !shards.Readable {
 			return fmt.Errorf("volume %s has too few shards without the disk that was at %s; %s", vol.Entry.Volume, old.Path, otherwise)
 		}
-		if isHolder && vol.IsUnreadable() && vol.Count(cluster.CopyUnheard) == 0 {
+		if !vol.IsUnreadable() || vol.Count(cluster.CopyUnheard) > 0 {
+			continue
+		}
+		if isHolder {
 			return fmt.Errorf("the disk that was at %s has volume %s, and no disk in use has all of it; %s", old.Path, vol.Entry.Volume, otherwise)
+		}
+		if vol.Count(cluster.CopyAway)+vol.Count(cluster.CopyUnusable) > 0 { // the masters keep no record of a copy that a repair has given up
+			return fmt.Errorf("no disk in use has all of volume %s, and the disk that was at %s may have an outdated copy; %s", vol.Entry.Volume, old.Path, otherwise)
 		}
 	}
 	return nil

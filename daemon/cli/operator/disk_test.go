@@ -165,6 +165,23 @@ func TestAFaultyDiskThatAVolumeNeedsIsNotGivenUp(t *testing.T) {
 	}
 }
 
+func TestADiskThatMayHaveAnOutdatedCopyOfALostVolumeIsReplacedOnlyByForce(t *testing.T) {
+	t.Parallel()
+	v := drainedView(1)
+	v.Volumes = []cluster.ViewVolume{{
+		Entry:  volume.Entry{Volume: 7, State: volume.StateReadOnly, InSync: []volume.Holder{{Node: "b", Copy: 2}}, Joining: []volume.Holder{{Node: "c", Copy: 3}}},
+		Copies: []cluster.ViewCopy{{Node: "b", State: cluster.CopyAway}, {Node: "c", State: cluster.CopyJoining}},
+	}}
+	m, isChanged := startWithDeadDisk(t, v)
+	_, _, err := clitest.RunCommand(t, newDiskReplaceCommand(), "-m", m.Addr, "/a")
+	if err == nil || !strings.Contains(err.Error(), "/a may have an outdated copy") || isChanged.Load() {
+		t.Errorf("without --force: %v", err)
+	}
+	if _, _, err := clitest.RunCommand(t, newDiskReplaceCommand(), "-m", m.Addr, "--force", "/a"); err != nil || !isChanged.Load() {
+		t.Errorf("with --force: %v", err)
+	}
+}
+
 func TestANewDiskIsNotSaidToHaveTheMetadata(t *testing.T) {
 	t.Parallel()
 	m := clitest.StartMaster(t)
