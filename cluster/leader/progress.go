@@ -109,3 +109,11 @@ func (p *progressTracker) fillView(v *cluster.View, adv *adviser) []cluster.View
 	nodesStable := !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && !n.Ready })
 	return p.stalls.problems(p.drains, adv, nodesStable, p.checkedAt)
 }
+
+// dropHopelessEstimate takes the duration out of v.Repair while some volume has nothing to be copied from, or to.
+func dropHopelessEstimate(v *cluster.View) {
+	blocksRepair := func(p cluster.ViewProblem) bool { return isUnreadable(p) || problemType(p.Type) == repairStuck }
+	if v.Repair.Copies > 0 && slices.ContainsFunc(v.Problems, blocksRepair) {
+		v.Repair.Seconds = cluster.UnknownSeconds
+	}
+}

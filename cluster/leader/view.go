@@ -120,6 +120,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		loneWriteProblems(members, troubled, &v), noRoom, t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
+	dropHopelessEstimate(&v)
 	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted.singleHost)
 	v.OutOfReach = adv.findOutOfReach(troubled)
 	adviseOnOutOfReach(&v)
