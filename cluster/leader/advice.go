@@ -91,17 +91,21 @@ func (a *adviser) diskProblem(node volume.NodeID, name string, d volume.DiskRepo
 	}
 	p = withCommand(p, "", "weedd drain", a.address(node), d.Dir)
 	if d.Missing {
-		return withFirstStep(p, "mount the disk again; if it has failed while it was mounted, stop weedd there for that, and check it with fsck; otherwise make sure that it is permanently lost")
+		return withFirstStep(p, "if it is only unmounted, mount the disk again"+cluster.Then+"if it has failed, "+howToRepairDisk)
 	}
 	drain = a.simulateDrain(node, d.Dir) // the advised drain helps only if its copies can go somewhere
 	if drain.Stuck == 0 {
 		return p
 	}
 	if _, blocked := a.blockingProblem(drain.Volume); blocked {
-		return withFirstStep(p, "repair the disk, and stop weedd there while you unmount it; start weedd afterwards, since it also ends by itself if the disk of its state hangs; otherwise make sure that it is permanently lost (%s)", drain.Why)
+		return withFirstStep(p, "remove the cause, which dmesg may show, and start weedd there if it has ended"+cluster.Then+"if the disk still fails, "+howToRepairDisk+" (%s)", drain.Why)
 	}
 	return withFirstStep(p, "add a disk or a volume server that can take its copies (%s)", drain.Why)
 }
+
+// howToRepairDisk has the last steps before a failed disk is drained. weedd must stop, because its open files keep the disk mounted.
+const howToRepairDisk = "stop weedd there, unmount the disk, check it with fsck, mount it, and start weedd" +
+	cluster.Then + "go on only if the disk is permanently lost"
 
 // simulateDrain returns the state that a drain of the directory would have.
 func (a *adviser) simulateDrain(node volume.NodeID, dir string) cluster.ViewDrain {

@@ -107,7 +107,7 @@ func withPath(d cluster.HostDisk) func(*testing.T) (*lab, func()) {
 }
 
 var diskCases = []problemCase{
-	{is: "disk-out-of-use", when: "dead", says: "disk /mnt/b is dead: a cause; unmount it, and mount a blank disk there", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskDead)},
+	{is: "disk-out-of-use", when: "dead", says: "disk /mnt/b is dead: a cause; see the cause with dmesg, unmount it, check it with fsck, and mount it again, and nothing else is needed; if it is permanently lost, unmount it, and mount a blank disk there", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskDead)},
 	{is: "disk-out-of-use", when: "missing", says: "mount it again, and nothing else is needed", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskMissing)},
 	{is: "disk-out-of-use", when: "read-only", says: "fsck", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskReadOnly)},
 	{is: "disk-out-of-use", when: "hanging", says: "umount -l", command: "weedd disk replace /mnt/b", cause: withFaultyDisk(cluster.DiskHanging)},

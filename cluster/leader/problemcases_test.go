@@ -270,7 +270,7 @@ var nodeCases = []problemCase{
 		l.badDisk("a", volume.DiskReport{Fenced: "input/output error"})
 		return l, func() { l.start("c") }
 	}},
-	{is: "disk-failed", when: "with the only copy", says: "repair the disk, and stop weedd there", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
+	{is: "disk-failed", when: "with the only copy", says: "start weedd there if it has ended; then if the disk still fails, stop weedd there", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.start("b")
 		l.reports("a", func(r *volume.Report) {
@@ -281,7 +281,7 @@ var nodeCases = []problemCase{
 		})
 		return l, func() { l.reports("a", nil) }
 	}},
-	{is: "disk-failed", when: "and missing", says: "stop weedd there for that, and check it with fsck; otherwise make sure that it is permanently lost", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
+	{is: "disk-failed", when: "and missing", says: "stop weedd there, unmount the disk, check it with fsck, mount it, and start weedd; then go on only if the disk is permanently lost", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b", "c")
 		l.badDisk("a", volume.DiskReport{Missing: true, Fenced: "it is missing"})
 		return l, nil
