@@ -124,7 +124,8 @@ func (o *salvageOptions) run(cmd *cobra.Command) error {
 	if err := o.print(cmd, result, summary); err != nil || failures == 0 {
 		return err
 	}
-	return command.WithExitCode(command.ExitProblems, errors.New("not all that is stored could be read; mend what weedd status shows, and run this again before you delete anything"))
+	return command.WithExitCode(command.ExitProblems, errors.New("not all that is stored could be read; an object that is damaged in every copy needs a backup; "+
+		"if weedd status shows a fault of a node, disk or volume, mend it, and run this again before you delete anything"))
 }
 
 func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salvageResult, err error) {
