@@ -19,6 +19,8 @@ func TestAStoredRestoredOrDeclaredDenialWithoutEffectIsNamed(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		const stored, warning = "a stored policy has a denial without effect", `Policy "keep": Statement 1 has a denial that no request can meet`
 		h := newS3BackupHost(t, 1)
+		const partial = `{"Statement": {"Effect": "Deny", "Action": ["s3:DeleteObject", "s3:DeleteBucket"], "Resource": "arn:aws:s3:::photos"}}`
+		h.admin(0, "key policy put app keep "+h.operatorsFile(partial), "got the policy", "does not deny s3:DeleteObject")
 		h.admin(1, "key policy put app keep "+h.operatorsFile(idleDenial), warning)
 		h.do(metadata.Command{PutKeyPolicy: &metadata.PutKeyPolicy{Key: "app", Policy: metadata.KeyPolicy{Name: "keep", Text: idleDenial}}}) // as 0.5.0 has
 		h.admin(0, "key policy put app keep "+h.operatorsFile(idleDenial), "already", warning)

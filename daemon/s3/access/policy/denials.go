@@ -17,11 +17,7 @@ func CheckDenials(d Document, checkBucketName func(string) error) error {
 	if err != nil {
 		return nil
 	}
-	const anyValue = "abc" // it suits the name of a bucket
-	sample := Variables{Username: anyValue}
-	for _, claim := range claims {
-		sample.Claims = append(sample.Claims, s3rules.Pair{Name: claim, Value: anyValue})
-	}
+	sample := sampleVariables(claims)
 	for i, s := range parsed.Statements {
 		if !s.Deny || s.hasOnlyIdleActions() { // nobody can do those anyway
 			continue
@@ -31,6 +27,60 @@ func CheckDenials(d Document, checkBucketName func(string) error) error {
 		}
 	}
 	return nil
+}
+
+// PartialDenials returns a sentence for each action that a denial names without a wildcard, but can never apply to.
+// It leaves out the statements that CheckDenials refuses.
+func PartialDenials(d Document, checkBucketName func(string) error) (warnings []string) {
+	parsed, claims, err := ParseOfKey(Newest, []Document{d})
+	if err != nil {
+		return nil
+	}
+	sample := sampleVariables(claims)
+	for i, s := range parsed.Statements {
+		if !s.Deny || s.Actions.Not || s.checkMeetable(sample, checkBucketName) != nil {
+			continue
+		}
+		for _, name := range s.Actions.Members {
+			action, isExact := ParseAction(name)
+			if !isExact {
+				continue
+			}
+			alone := s
+			alone.Actions = Set{Members: []string{name}}
+			if action == CreateBucket && s.Actions.has(Actions[PutBucketACL].Lower) { // that decides the ACL of a new bucket
+				alone.Actions.Members = append(alone.Actions.Members, Actions[PutBucketACL].Lower)
+			}
+			if alone.checkMeetable(sample, checkBucketName) != nil {
+				warnings = append(warnings, fmt.Sprintf("Policy %q: Statement %d does not deny %s: %s.", d.Name, i+1, action, alone.whyNotMet(action, sample, checkBucketName)))
+			}
+		}
+	}
+	return warnings
+}
+
+// whyNotMet says why no request for the only action of s matches s.
+func (s *Statement) whyNotMet(action Action, sample Variables, checkBucketName func(string) error) string {
+	unconditional := Statement{Actions: s.Actions, Resources: s.Resources}
+	switch {
+	case unconditional.checkMeetable(sample, checkBucketName) == nil:
+		return "that action lacks a key of the conditions"
+	case action.OnObject():
+		return "that action needs a resource such as " + arn + "BUCKET/*"
+	case action == ListAllMyBuckets:
+		return "that action needs the resource *"
+	}
+	return "that action needs a resource such as " + arn + "BUCKET"
+}
+
+// sampleVariables gives each variable a value that suits the name of a bucket.
+func sampleVariables(claims []string) Variables {
+	const anyValue = "abc"
+	sample := Variables{Username: anyValue}
+	for _, claim := range claims {
+		sample.Claims = append(sample.Claims, s3rules.Pair{Name: claim, Value: anyValue})
+	}
+	return sample
 }
 
 // checkMeetable returns an error if no request can match the resources, actions and conditions of s together. sample has

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
 	"weedd/volume"
@@ -72,5 +73,9 @@ func (s admin) policiesOf(ctx context.Context, name string) (KeyPolicies, error)
 	for _, p := range a.Policies {
 		policies[p.Name] = p.Text
 	}
-	return KeyPolicies{Policies: policies, Warnings: metadata.DenialWarnings(name, a.Policies)}, err
+	warnings := metadata.DenialWarnings(name, a.Policies)
+	for _, p := range a.Policies {
+		warnings = append(warnings, policy.PartialDenials(p, metadata.CheckBucketName)...)
+	}
+	return KeyPolicies{Policies: policies, Warnings: warnings}, err
 }

@@ -1,0 +1,28 @@
+package policy
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestTheActionThatADenialMissesIsNamed(t *testing.T) {
+	const tagged, public = `"StringEquals": {"s3:ExistingObjectTag/keep": "yes"}`, `"StringLike": {"s3:x-amz-acl": "public-*"}`
+	for _, c := range []struct{ first, second, resource, condition, want string }{
+		{"DeleteObject", "DeleteBucket", "home", "", "s3:DeleteObject: that action needs a resource such as arn:aws:s3:::BUCKET/*."},
+		{"DeleteObject", "DeleteBucket", "home/*", "", "s3:DeleteBucket: that action needs a resource such as arn:aws:s3:::BUCKET."},
+		{"ListBucket", "ListAllMyBuckets", "home", "", "s3:ListAllMyBuckets: that action needs the resource *."},
+		{"DeleteObject", "GetObject", "home/*", tagged, "s3:DeleteObject: that action lacks a key of the conditions."},
+		{"DeleteObject", "DeleteBucket", "home*", "", ""},
+		{"DeleteObject*", "DeleteBucket", "home", "", ""},
+		{"CreateBucket", "PutBucketAcl", "*", public, ""},
+		{"DeleteObject", "GetObject", "home", "", ""}, // CheckDenials refuses it
+	} {
+		text := fmt.Sprintf(`{"Statement": {"Effect": "Deny", "Action": ["s3:%s", "s3:%s"], "Resource": "arn:aws:s3:::%s", "Condition": {%s}}}`,
+			c.first, c.second, c.resource, c.condition)
+		warnings := PartialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil })
+		if got := strings.TrimPrefix(strings.Join(warnings, "\n"), `Policy "keep": Statement 1 does not deny `); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
