@@ -56,7 +56,8 @@ Some problems are only warnings and do not fail --whole, because stopping a host
 them no worse. Lost objects, a missing S3 port, and a floating address on no host or on
 several are such warnings, but the status no longer says "healthy". With --whole, any
 trouble with a webhook, mirror or replica is only a warning too, even dropped events.
-With --whole, --wait also lasts until the masters know whether objects are lost.
+
+--wait also lasts while the status says "not known yet", as just after a start.
 
 A missing encryption key fails --whole, unless no master has that key and new objects use
 another one. So does a leftover copy that is no longer part of its volume (left_overs in
@@ -194,13 +195,13 @@ func awaitStatus(ctx context.Context, opt statusOptions, out io.Writer) error {
 var errNotYet = errors.New("the cluster is not healthy yet")
 
 // status prints the status. Unless this is the last attempt, it fetches no long list of volumes from
-// a cluster with errors, and returns errNotYet instead. With --whole, it also returns that until the health is known.
+// a cluster with errors, and returns errNotYet instead. It also returns that until the health is known.
 func status(ctx context.Context, opt statusOptions, last bool, out io.Writer) error {
 	view, err := fetchStatus(ctx, opt, opt.firstQuery(), opt.timeout, out)
 	if err != nil {
 		return err
 	}
-	if opt.whole && !last && strings.HasPrefix(view.Health(), cluster.NotKnownYet) {
+	if !last && strings.HasPrefix(view.Health(), cluster.NotKnownYet) {
 		return errNotYet
 	}
 	if s := view.Summary; opt.listsVolumes() && opt.query.Limit > firstPage && s.Next != 0 {

@@ -152,4 +152,12 @@ func TestStatusOfAWholeClusterLacksNothing(t *testing.T) {
 	if out, _, err := clitest.RunCommand(t, newStatusCommand(), "-m", masters, "--whole", "--wait", "1m"); err != nil || strings.Contains(out, "not whole") {
 		t.Errorf("did not wait: %v\n%s", err, out)
 	}
+
+	v = whole()
+	v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityWarn, Headline: cluster.NotKnownYet}}
+	fake.SetView(v)
+	time.AfterFunc(statusInterval/2, func() { fake.SetView(whole()) })
+	if out, _, err := clitest.RunCommand(t, newStatusCommand(), "-m", masters, "--wait", "1m"); err != nil || strings.Contains(out, cluster.NotKnownYet) {
+		t.Errorf("did not wait until the health is known: %v\n%s", err, out)
+	}
 }
