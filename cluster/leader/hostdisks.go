@@ -58,6 +58,9 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		if d.IsFaulty() {
 			precedeGivingUp(others, "disk "+d.Path+" may have a better copy, so first bring it back if you can")
 		}
+		if isUnrecognized(d) {
+			precedeGivingUp(others, fmt.Sprintf("if %s was a disk of this store, it may have these files; no rescue takes them, but %s", d.Path, howToExport(d)))
+		}
 		if isUnexamined(d) {
 			replaceGivingUp(others, d.Path+" cannot be read, but may have this data; first remove that cause, or unmount it")
 		}
@@ -169,7 +172,7 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 	switch faulty := len(v.Disks.Faulty()); {
 	case d.State == cluster.DiskDuplicate && isOldClone(v, d.Duplicates):
 		return withFirstStep(p, "it may have later writes than %s; keep its files until you know that the store lacks none; %s", d.Duplicates, howToExport(d))
-	case (d.State == cluster.DiskReplaced || d.State == cluster.DiskDuplicate) && mayBeNeeded:
+	case (d.State == cluster.DiskReplaced || d.State == cluster.DiskDuplicate || isUnrecognized(d)) && mayBeNeeded:
 		return withFirstStep(p, "keep its files while the store may lack data; %s", howToExport(d))
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
 		return withFirstStep(p, "unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
@@ -190,6 +193,11 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 // isUnexamined reports whether weedd cannot tell what a further disk has, as when its files belong to another user.
 func isUnexamined(d cluster.HostDisk) bool {
 	return !d.IsMember() && (d.State == cluster.DiskFailing || d.State == cluster.DiskHanging)
+}
+
+// isUnrecognized reports whether a further disk can be read, but does not name this store. It may have lost its label or its id.
+func isUnrecognized(d cluster.HostDisk) bool {
+	return !d.IsMember() && (d.State == cluster.DiskForeign || d.State == cluster.DiskReadOnly)
 }
 
 func isOldClone(v *cluster.View, path string) bool {

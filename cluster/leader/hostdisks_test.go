@@ -246,6 +246,18 @@ func TestNoVolumeIsToBeForgottenWhileAFurtherDiskCannotBeRead(t *testing.T) {
 	})
 }
 
+func TestADiskWithoutALabelIsKeptWhileDataIsLost(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l, _ := withLostVolume(t)
+		l.changeDisks(func(h *cluster.HostDisks) {
+			h.Disks = append(h.Disks, cluster.HostDisk{Path: "/mnt/old", State: cluster.DiskForeign, Why: "its label or its id is lost"})
+		})
+		l.sees("the disk comes first", func(all []cluster.ViewProblem) bool {
+			return advises("if /mnt/old was a disk of this store")(all) && !advises("delete its directory")(all)
+		})
+	})
+}
+
 func TestAMissingDiskIsNamedBeforeAVolumeIsForgotten(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l, _ := withLostVolume(t)

@@ -68,7 +68,13 @@ func TestAPathCountsOnlyForWhatIsOnIt(t *testing.T) {
 			[]Sight{member(8, other), m(1), m(2), m(3), m(4)}, "1/1:working 2/2:working 3/3:working 4/4:working /8:foreign"},
 		"a replaced disk is back": {
 			[]Sight{at("/0", m(2)), m(1), at("/2", member(5, replaced)), m(3), m(4)}, "1/1:working 5/2:working 3/3:working 4/4:working /0:replaced"},
-		"it is back in place of its successor": {
+		"it is back with a damaged label": {
+			[]Sight{{Path: "/0", Node: m(2).Node, IsUsed: true}, m(1), at("/2", member(5, replaced)), m(3), m(4)}, "1/1:working 5/2:working 3/3:working 4/4:working /0:replaced"},
+		"an unknown disk has a damaged label": {
+			[]Sight{{Path: "/0", Node: m(9).Node, IsUsed: true}, m(1), m(2), m(3), m(4)}, "1/1:working 2/2:working 3/3:working 4/4:working /0:foreign"},
+		"a disk has lost its id": {
+			[]Sight{{Path: "/1", Roster: r, IsUsed: true}, m(2), m(3), m(4)}, "1/1:failing 2/2:working 3/3:working 4/4:working"},
+		"a replaced disk is in place of its successor": {
 			[]Sight{m(1), m(2), member(3, replaced), m(4)}, "1/1:working 5/5:missing 3/3:working 4/4:working /2:replaced"},
 		"another machine, where a disk has the path of the dead one": {
 			[]Sight{m(1), at("/2", m(3)), at("/3", m(4))}, "1/1:working 2/4:missing 3/2:working 4/3:working"},

@@ -111,12 +111,13 @@ func (r *Roster) HasMembersOf(other *Roster) bool {
 // two disks, since the operator would then apply the advice for one of them to the other.
 func (r *Roster) locate(sights []Sight) []*Sight {
 	found := make([]*Sight, len(r.Disks))
+	isUnknown := func(s Sight) bool { return !s.isIdentified() && !r.IsFormer(s) }
 	for _, fits := range []func(Member, Sight) bool{ // the surest match first
 		func(m Member, s Sight) bool { return s.Node == m.Node && s.Path == m.Path && !s.isOldCloneOf(m) },
 		func(m Member, s Sight) bool { return s.Node == m.Node && !s.isOldCloneOf(m) },
 		func(m Member, s Sight) bool { return s.Node == m.Node },
-		func(m Member, s Sight) bool { return s.Path == m.Path && !s.isIdentified() },
-		func(_ Member, s Sight) bool { return s.Trouble != "" && !s.isIdentified() },
+		func(m Member, s Sight) bool { return s.Path == m.Path && isUnknown(s) },
+		func(_ Member, s Sight) bool { return s.Trouble != "" && isUnknown(s) },
 		func(_ Member, s Sight) bool { return !s.IsUsed },
 	} {
 		for i := range r.Disks {
@@ -165,6 +166,8 @@ func (r *Roster) stateOfMember(m Member, s *Sight) (cluster.DiskState, string) {
 		return cluster.DiskWorking, ""
 	case !s.IsUsed:
 		return cluster.DiskMissing, "no disk is mounted there, or a blank one"
+	case s.Node == "":
+		return cluster.DiskFailing, "the disk there has lost its id, which was in weedd-node/node-id"
 	}
 	_, why := r.stateOfNonMember(*s)
 	return cluster.DiskMissing, "another disk is there: " + why

@@ -33,7 +33,14 @@ const (
 
 // IsFormer reports whether a disk was replaced or removed, and can be read.
 func (r *Roster) IsFormer(s Sight) bool {
-	return r != nil && s.isIdentified() && s.Roster.Set == r.Set && r.index(s.Node) < 0 && (s.Trouble == "" || s.Trouble == cluster.DiskReadOnly)
+	isReadable := s.Trouble == "" || s.Trouble == cluster.DiskReadOnly
+	if r == nil || s.Node == "" || r.index(s.Node) >= 0 || !isReadable {
+		return false
+	}
+	if s.Roster == nil { // its label is lost, but its successor knows its id
+		return s.IsUsed && slices.ContainsFunc(r.Disks, func(m Member) bool { return m.Replaces == s.Node })
+	}
+	return s.Roster.Set == r.Set
 }
 
 func volumesDir(nodeDir string) string { return config.Config{Data: nodeDir}.DefaultDisk().Path }

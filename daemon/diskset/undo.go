@@ -22,8 +22,9 @@ func (r *Roster) Settled() *Roster {
 }
 
 // canReturn reports whether a disk may take its place again. An old clone may not, since it has forgotten its votes.
+// Only its label tells such a clone.
 func (r *Roster) canReturn(s Sight) bool {
-	return r.IsFormer(s) && slices.ContainsFunc(r.Undoable, func(m Member) bool {
+	return r.IsFormer(s) && s.Roster != nil && slices.ContainsFunc(r.Undoable, func(m Member) bool {
 		return m.Node == s.Node && !s.isOldCloneOf(m) && slices.ContainsFunc(r.Disks, m.hasNameOf)
 	})
 }
