@@ -370,7 +370,7 @@ type S3Import struct {
 // Advice says how the import can be ended.
 func (i S3Import) Advice() string {
 	command := fmt.Sprintf("weedd s3 import %s %s", volume.ShellQuote(i.Source), i.Bucket)
-	finish := fmt.Sprintf("once the source's writers have stopped, run %s --credentials FILE --finish", command)
+	finish := fmt.Sprintf("once the source's writers have stopped, run %s --credentials FILE --finish; add --users if you have imported MinIO's users", command)
 	switch {
 	case i.Aborting:
 		return fmt.Sprintf("its removal has begun; complete that with %s --abort", command)
