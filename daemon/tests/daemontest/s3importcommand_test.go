@@ -162,7 +162,7 @@ func TestAnImportLeavesOtherBucketsAloneAndCanBeUndone(t *testing.T) {
 		m.imports(0, "vault --abort --yes", "aborted")
 		m.wantStatus("GET", "/vault", http.StatusNotFound)
 		m.imports(2, "--finish --as-is", "lifecycle rule short deletes 2 current versions", "without what has not been copied")
-		m.imports(0, "--finish --as-is --yes", "logs: finished at")
+		m.imports(1, "--finish --as-is --yes", "logs: finished at", "differs: earlier runs of photos")
 		m.s3("PUT", "/logs/mine", "a line")
 		m.imports(1, "--abort --yes", "no bucket is being imported")
 	})

@@ -50,6 +50,38 @@ func TestAFinishAsItIsTellsWhatEarlierRunsFound(t *testing.T) {
 	})
 }
 
+func TestAFinishAsItIsTellsWhatRunsHaveOnlyCounted(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		m := newMove(t, newS3BackupHost(t, 1))
+		m.imports(0, "")
+		m.old.s3("PUT", "/logs/last", "a line")
+		m.old.s3("PUT", "/late", "")
+		m.imports(0, "--dry-run")
+		time.Sleep(10 * time.Second) // or the upload would count as one after the finish
+		m.imports(1, "--finish --as-is --yes", "differs: earlier runs of late", "has found 1 version to copy", "held: earlier runs of vault")
+		m.imports(1, "logs --compare", "logs/last", "differs: earlier runs of logs")
+	})
+}
+
+func TestAnImportKeepsItsCopyOfABucketThatWasCreatedAnew(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		m := newMove(t, newS3BackupHost(t, 1))
+		m.admin(0, "key set app --all-buckets own")
+		m.old.s3("PUT", "/logs/old", "lost there")
+		m.imports(0, "")
+		time.Sleep(2 * time.Second)
+		for _, path := range []string{"/logs/old", "/logs/today", "/logs"} {
+			m.old.s3("DELETE", path, "")
+		}
+		m.old.s3("PUT", "/logs", "")
+		m.old.s3("PUT", "/logs/today", "a new start")
+		m.imports(1, "", "was created anew", "logs --finish --as-is")
+		m.imports(0, "logs --finish --as-is --yes")
+		m.wantObject("/logs/old", "lost there")
+		m.wantObject("/logs/today", "a line")
+	})
+}
+
 func TestAnImportDoesWithoutItsRecordWhileAMasterIsOlder(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		c := daemontest.New(t)

@@ -99,7 +99,7 @@ func (r *importRun) addUsers(ctx context.Context) error {
 		return err
 	}
 	if !isRepeated || len(r.users.Differences(users)) > 0 { // each comparison of secrets is an event
-		result, err := r.applyUsers(ctx, users, minioiam.Options{DryRun: r.dryRun, Follow: r.fetchUsers && len(r.Pending()) > 0})
+		result, err := r.applyUsers(ctx, users, minioiam.Options{DryRun: r.dryRun, Follow: r.fetchUsers && r.HasLiveBucket()})
 		r.report.Users, r.isRecorded = &result, false
 		if err != nil {
 			return err

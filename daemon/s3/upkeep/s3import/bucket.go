@@ -52,6 +52,7 @@ type Bucket struct {
 	hasLocks          bool      // Locks is known
 	finishedElsewhere time.Time // if it was imported from another address
 	isForeign         bool      // weedd's bucket has no mark of an import
+	isLost            bool      // the source no longer has the bucket that was copied
 
 	// These are about its record.
 	isRecalled  bool
@@ -59,6 +60,8 @@ type Bucket struct {
 	saved       string
 	isWhole     bool
 	problems    []Check
+	behind      int64
+	lacking     []string
 	surplus     string // the EarlierCount of later runs
 }
 
@@ -137,7 +140,7 @@ func (b *Bucket) Count(kind Kind) int64 {
 // of that kind can be dropped.
 func isFoundAgain(kind Kind, round Round) bool {
 	switch kind {
-	case OtherClass, Decrypted, EncodedMetadata:
+	case OtherClass, Decrypted, OpaqueETag, EncodedMetadata:
 		return round.isThorough()
 	}
 	return !kind.isOfCopying()

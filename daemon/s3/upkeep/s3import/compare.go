@@ -64,6 +64,9 @@ func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 		if ctx.Err() != nil {
 			return checks, ctx.Err()
 		}
+		if earlier := b.checkEarlierRuns(); b.Count(Absent) > 0 && earlier.IsProblem() { // so no client need have deleted them
+			checks = append(checks, earlier)
+		}
 		if err == nil && b.State == Importing && b.saved != "" {
 			err = m.saveProblems(ctx, b, checks)
 		}

@@ -82,7 +82,7 @@ func (l *listingCheck) results() []Check {
 		l.check.Outcome, l.check.Detail = NotRun, "weedd lacks objects of the source, and cannot tell whether clients have deleted them; see above"
 	}
 	if l.writes.Differences > 0 {
-		l.writes.Detail = "something still writes to the source; point it at weedd, and copy its objects with a client of S3"
+		l.writes.Detail = "something has written to the source since the finish; point it at weedd, and copy its objects with a client of S3, unless weedd has newer ones; they stay listed here"
 	}
 	l.writes.End(l.err)
 	l.writes.Failed = l.err != nil // nothing else would notice them

@@ -88,6 +88,7 @@ func (r *run) setMeta(v *version, header http.Header, tags []metadata.Pair) erro
 		return errCustomerKey
 	}
 	v.isEncrypted = header.Get(s3request.EncryptionHeader) != ""
+	v.isOpaque = hasOpaqueETag(header) && !strings.Contains(v.ETag, "-")
 	v.Meta, v.otherHeaders = objects.MetaOfAnswer(header), r.Source.otherHeaders(header)
 	v.Meta.Tags = slices.SortedFunc(slices.Values(tags), func(a, b metadata.Pair) int { return cmp.Compare(a.Name, b.Name) })
 	upper := http.Header{} // MinIO keeps the case that the client chose
@@ -110,6 +111,9 @@ func (r *run) noteDetails(v *version) {
 	isWide := func(c rune) bool { return c > unicode.MaxASCII }
 	if i := slices.IndexFunc(v.Meta.User, func(p metadata.Pair) bool { return strings.ContainsFunc(p.Value, isWide) }); i >= 0 {
 		r.note(EncodedMetadata, &v.Object, v.Meta.User[i].Name)
+	}
+	if v.isOpaque {
+		r.note(OpaqueETag, &v.Object, "")
 	}
 	if v.isEncrypted && r.StoresPlain {
 		r.note(Decrypted, &v.Object, "")

@@ -16,6 +16,7 @@ import (
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
 	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/volume"
 )
 
 // Import brings buckets of one source. Its methods are called one at a time.
@@ -34,6 +35,7 @@ type Import struct {
 
 	Buckets []*Bucket // sorted by name
 
+	isImported    map[string]bool // by bucket, also the finished ones
 	isMinIO       bool
 	activeKey     seal.KeyID
 	keepsNoRecord bool // a master is too old for that
@@ -120,6 +122,11 @@ func (m *Import) add(ctx context.Context, created map[string]time.Time) error {
 		if !known {
 			m.Buckets = slices.Insert(m.Buckets, i, newBucket(name, created[name], stored[name], m.Server.Endpoint))
 		}
+		m.Buckets[i].created = created[name]
+	}
+	m.isImported = map[string]bool{}
+	for name, b := range stored {
+		m.isImported[name] = b.Import.Source == m.Server.Endpoint
 	}
 	return nil
 }
@@ -149,7 +156,7 @@ func (m *Import) Pending() []*Bucket {
 func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 	for _, b := range m.Pending() {
 		err := do(b)
-		b.Error = ""
+		b.Error, b.isLost = "", b.State == Importing && volume.IsAny(err, errNoBucket, errCreatedAnew)
 		switch code := s3error.CodeOf(err); {
 		case err == nil:
 		case ctx.Err() != nil:
@@ -158,13 +165,20 @@ func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 			return err
 		case code == s3error.BucketAlreadyExists, code == s3error.NoSuchImport, code == s3error.NoSuchBucket: // another run has created, finished or deleted it
 			b.leaveAlone(reason(err))
-		case errors.Is(err, errNoBucket) && b.State == Importing:
-			b.Error = fmt.Sprintf("%v any more; keep the copy with: %s; or delete it with: %s", errNoBucket, m.commandFor(b, "--finish", "--as-is"), m.commandFor(b, "--abort"))
+		case errors.Is(err, errCreatedAnew):
+			b.Error = fmt.Sprintf("%v; %s", errCreatedAnew, m.howToEnd(b))
+		case b.isLost:
+			b.Error = fmt.Sprintf("%v any more; %s", errNoBucket, m.howToEnd(b))
 		default:
 			b.Error = reason(m.explainRegion(err))
 		}
 	}
 	return nil
+}
+
+// howToEnd is the advice for a bucket that the source has lost.
+func (m *Import) howToEnd(b *Bucket) string {
+	return fmt.Sprintf("keep the copy with: %s; or delete it with: %s", m.commandFor(b, "--finish", "--as-is"), m.commandFor(b, "--abort"))
 }
 
 // commandFor returns a command that concerns only one bucket.
@@ -216,7 +230,7 @@ func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, erro
 		return Counts{}, err
 	}
 	b.Settings, b.Notes = s.topics, s.notes
-	if err := Repeat(ctx, func() error { return m.prepare(ctx, b, s, round) }); err != nil {
+	if err := Repeat(ctx, func() error { return m.prepare(ctx, b, source, s, round) }); err != nil {
 		return Counts{}, err
 	}
 	b.Notes = append(b.Notes, s.markNotes(b.stored)...)
@@ -225,12 +239,21 @@ func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, erro
 		StoresPlain: m.activeKey.IsZero(), CountOnly: round.onlyCounts(), Thorough: round.isThorough(), Parallel: m.Parallel, Progress: m.Progress,
 		Keys: m.Keys[b.Name], Found: m.tellerOf(b), CheckDrained: func() error { return m.checkDrained(ctx, b) },
 	}
+	p.BeforeRemoval = func() error { // the bucket may have been lost during the pass
+		if err := m.readDate(ctx, b); err != nil {
+			return err
+		}
+		return b.checkSame(ctx, source)
+	}
 	if !round.onlyCounts() {
 		return m.runRecorded(ctx, b, p, round)
 	}
 	result, err := p.Run(ctx)
 	b.record(result, round, err == nil)
-	return result.Counts, err
+	if err != nil {
+		return result.Counts, err
+	}
+	return result.Counts, m.saveCount(ctx, b, result.Copied)
 }
 
 // openSource opens the source's bucket. The caller must close it.
@@ -256,18 +279,8 @@ func (m *Import) tellerOf(b *Bucket) func(Finding) {
 	return func(f Finding) { m.Found(b.Name, f) }
 }
 
-// checkDrained returns nil if the source's empty bucket is still the one that was copied. One that was created anew, as after
-// the loss of a disk, must not take the copies with it.
-func (m *Import) checkDrained(ctx context.Context, b *Bucket) error {
-	created, err := m.listSource(ctx)
-	if err != nil || created[b.Name].Sub(b.stored.Created).Abs() < time.Millisecond {
-		return err
-	}
-	return errors.New("if the bucket is meant to be empty, delete only its copy, and repeat the import: " + m.commandFor(b, "--abort"))
-}
-
 // prepare opens weedd's bucket. Unless the round only counts, it creates that, and gives it the settings.
-func (m *Import) prepare(ctx context.Context, b *Bucket, s *settings, round Round) (err error) {
+func (m *Import) prepare(ctx context.Context, b *Bucket, source *Source, s *settings, round Round) (err error) {
 	switch {
 	case b.State == Importing:
 		err = m.open(ctx, b)
@@ -278,8 +291,11 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, s *settings, round Roun
 		return err
 	}
 	b.State = Importing
+	if err := b.checkSame(ctx, source); err != nil {
+		return err
+	}
 	if b.stored.Versioning != metadata.Unversioned && s.Versioning == metadata.Unversioned || b.stored.Lock != nil && s.Lock == nil {
-		return errors.New("the source's bucket has lost its versioning or its object lock, so it must be another one; delete the copy, and begin again: " + m.commandFor(b, "--abort"))
+		return errors.New("the source's bucket has lost its versioning or its object lock, so it must be another one; " + m.howToEnd(b))
 	}
 	change, differs := s.updateOf(&b.stored.Bucket)
 	// weedd stores a policy that names missing keys in another spelling. It would differ, and be put again, in each pass.

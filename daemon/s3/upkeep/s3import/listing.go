@@ -24,6 +24,7 @@ type version struct {
 
 	otherHeaders string // that weedd drops or recodes; known with its Meta
 	isEncrypted  bool   // by the source; known with its Meta
+	isOpaque     bool   // its ETag only looks like an MD5; known with its Meta
 	isMisplaced  bool   // it is called the latest, but is not the first of its key, as after racing writes at SeaweedFS
 }
 

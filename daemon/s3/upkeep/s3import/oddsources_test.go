@@ -75,6 +75,17 @@ func TestDrainedBucketIsEmptiedUnlessItWasCreatedAnew(t *testing.T) {
 	})
 }
 
+func TestBucketWithANewDateIsTheSameWhileItHasAnOldVersion(t *testing.T) {
+	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
+		l.put("gone", text("x"))
+		kept := l.put("kept", text("y"))
+		l.settle()
+		l.remove("gone", "null")
+		l.created = kept.modified.Add(time.Hour)
+		l.wantCheck(l.mustProve(), "second listing", Held, "1 current object")
+	})
+}
+
 func TestNoChecksumIsTakenOnTrust(t *testing.T) {
 	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
 		for _, crc := range []string{"AAAAAQ==", "AAAAAQ==-2"} {
@@ -83,7 +94,7 @@ func TestNoChecksumIsTakenOnTrust(t *testing.T) {
 				l.put(fmt.Sprint(crc, i), v)
 			}
 		}
-		l.expect(l.run(), map[Kind]int64{OtherChecksum: 8})
+		l.expect(l.run(), map[Kind]int64{OtherChecksum: 8, OpaqueETag: 2})
 		for _, o := range l.stored() {
 			if len(o.Checksum.Sum)+len(o.Parts[0].Checksum.Sum) > 0 {
 				t.Errorf("%+v", o)

@@ -42,6 +42,8 @@ type Pass struct {
 	Keys []string // to bring even if the listing leaves them out
 	// CheckDrained returns nil if an empty listing may be believed.
 	CheckDrained func() error
+	// BeforeRemoval is called before versions that the source has not listed are removed. An error ends the pass. It may be nil.
+	BeforeRemoval func() error
 	// Checkpoint gets the findings so far, before the first change and then now and then. It may be nil.
 	Checkpoint func([]Findings) error
 

@@ -22,6 +22,9 @@ type record struct {
 	Problems []Check    `json:"problems,omitempty"` // of the latest comparison; those without a bucket are shared by all
 	// Surplus is never cleared, because MinIO's next count also leaves out what it can no longer read.
 	Surplus string `json:"surplus,omitempty"`
+
+	Behind  int64    `json:"behind,omitempty"`  // the versions to copy that a run has counted since the last whole pass
+	Lacking []string `json:"lacking,omitempty"` // some other buckets, which a run for all had not begun
 }
 
 // encode leaves out examples until the record fits.
@@ -61,6 +64,9 @@ func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*recor
 		return err
 	}
 	change(&r)
+	if len(m.Names) == 0 {
+		r.Lacking = m.listLacking()
+	}
 	text := r.encode()
 	if text != stored {
 		err = Repeat(ctx, func() error { return b.stored.SaveRecord(ctx, text) })
@@ -75,7 +81,28 @@ func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*recor
 
 // save records how far a pass has come.
 func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWhole bool) error {
-	return m.changeRecord(ctx, b, func(r *record) { r.Findings, r.IsWhole = findings, isWhole })
+	return m.changeRecord(ctx, b, func(r *record) { r.Findings, r.IsWhole, r.Behind = findings, isWhole, 0 })
+}
+
+// saveCount records how many versions a pass would copy, in case none follows. It begins no record.
+func (m *Import) saveCount(ctx context.Context, b *Bucket, toCopy int64) error {
+	if b.State != Importing {
+		return nil
+	}
+	if _, stored, err := m.readRecord(ctx, b); stored == "" {
+		return err
+	}
+	return m.changeRecord(ctx, b, func(r *record) { r.Behind = toCopy })
+}
+
+// listLacking returns buckets whose import has not begun. Of many it returns the last ones, which are copied last.
+func (m *Import) listLacking() (names []string) {
+	for _, b := range m.Buckets {
+		if b.State == New || b.State == LeftAlone {
+			names = append(names, b.Name)
+		}
+	}
+	return names[max(0, len(names)-maxExamples):]
 }
 
 // saveProblems records the problems among the checks, for a later finish without the source.
@@ -161,7 +188,7 @@ func (m *Import) recall(ctx context.Context, b *Bucket) (err error) {
 		return err
 	}
 	b.isRecalled, b.isWhole, b.problems = true, r.IsWhole, r.Problems
-	b.EarlierCount = r.Surplus
+	b.EarlierCount, b.behind, b.lacking = r.Surplus, r.Behind, r.Lacking
 	for _, f := range r.Findings {
 		if b.Count(f.Kind) == 0 {
 			b.Findings = append(b.Findings, f)
@@ -186,16 +213,24 @@ func (m *Import) Recall(ctx context.Context) error {
 
 // EarlierChecks judges the buckets in a state without the source, by what Recall has found.
 func (m *Import) EarlierChecks(state State) (checks []Check) {
+	var lacking []string
 	for _, b := range m.Buckets {
 		if b.State != state {
 			continue
 		}
+		lacking = append(lacking, b.lacking...)
 		checks = append(checks, b.checkEarlierRuns())
 		for _, c := range b.problems {
 			if c.Bucket != "" {
 				c.Detail = "at the last comparison: " + c.Detail
 				checks = append(checks, c)
 			}
+		}
+	}
+	slices.Sort(lacking)
+	for _, name := range slices.Compact(lacking) {
+		if len(m.Names) == 0 && !m.isImported[name] {
+			checks = append(checks, Check{Name: "earlier runs", Bucket: name, Outcome: Differs, Detail: "the source had this bucket, and it is not imported"})
 		}
 	}
 	return checks
@@ -212,6 +247,8 @@ func (b *Bucket) checkEarlierRuns() Check {
 		c.Failed, c.Detail = true, "the last pass did not reach its end, so any number of versions may be missing"
 	case missing > 0:
 		c.Outcome, c.Detail = Differs, "the last pass could not bring "+volume.Count(missing, "version")
+	case b.behind > 0:
+		c.Outcome, c.Detail = Differs, "a run after the last pass has found "+volume.Count(b.behind, "version")+" to copy"
 	default:
 		c.Outcome, c.Detail = Held, "the last pass has brought all that the source listed then"
 	}

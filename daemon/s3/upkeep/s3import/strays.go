@@ -76,6 +76,11 @@ func (s *strays) finish(ctx context.Context) error {
 // history has changed, so weedd has got a second copy of it. Until the listing has ended, it is not known which copy the
 // source will list, so such a stray goes on waiting. Afterwards it is removed, if the other copy stays.
 func (s *strays) settle(ctx context.Context, hasEnded bool) error {
+	if len(s.waiting) > 0 && s.BeforeRemoval != nil {
+		if err := s.BeforeRemoval(); err != nil {
+			return err
+		}
+	}
 	undecided := map[versionRef]metadata.Object{}
 	for key, present := range s.removeGone(ctx) {
 		copies, err := s.copiesOf(ctx, key, present)
