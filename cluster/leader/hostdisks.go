@@ -108,7 +108,7 @@ func ranApartProblem(d cluster.HostDisk) cluster.ViewProblem {
 }
 
 func isUnreadable(p cluster.ViewProblem) bool {
-	return problemType(p.Type) == volumeUnreadable || problemType(p.Type) == shardsTooFew
+	return slices.Contains([]problemType{volumeUnreadable, volumesUnsure, shardsTooFew}, problemType(p.Type))
 }
 
 // faultyDiskProblem advises on a disk that is out of use. lacksSource says that some volume has no copy to rebuild from.

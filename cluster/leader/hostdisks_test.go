@@ -218,9 +218,12 @@ func TestADiskWithTheLastCopyIsNotToBeRemoved(t *testing.T) {
 			host.Disks = slices.DeleteFunc(host.Disks, func(d cluster.HostDisk) bool { return d.Node == holders[0].Node })
 		})
 		l.setDisk(holders[1].Node, cluster.DiskMissing)
-		l.sees("it is to be brought back, or given up", func(all []cluster.ViewProblem) bool {
+		isToBeForced := func(all []cluster.ViewProblem) bool {
 			return advises("add --force to give up what only that disk has")(all) && !advises("weedd disk remove")(all)
-		})
+		}
+		l.sees("it is to be brought back, or given up", isToBeForced)
+		l.recoverWithout()
+		l.sees("also after a recovery", isToBeForced)
 	})
 }
 
