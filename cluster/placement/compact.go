@@ -24,6 +24,13 @@ func (vol *Volume) HasDeadDamage() bool {
 	return r != nil && r.DeadDamage > 0 && r.BadFiles == "" && r.Generation == vol.Entry.Generation
 }
 
+// hasUnnamedDamage reports whether the primary has damage that no copy can repair, and that is not known to be in any one
+// file. The operator has nothing to delete, so only a compaction ends the report (limit 17).
+func (vol *Volume) hasUnnamedDamage() bool {
+	r := vol.reportFrom(vol.Entry.Primary)
+	return r != nil && r.Damaged > 0 && r.BadFiles == ""
+}
+
 // joinsAwaitCompaction reports whether vol HasDeadDamage, and a node runs a build that cannot copy a damaged record.
 func (c *candidates) joinsAwaitCompaction(vol *Volume) bool {
 	return vol.HasDeadDamage() && slices.ContainsFunc(c.all, func(s *candidate) bool { return s.RefusesDamage })
@@ -59,7 +66,7 @@ func (d *draft) holdJoinsForCompaction() bool {
 // a compaction has to be copied whole (rule R13). A copy that has yet to be dropped, for
 // example after a move, is waited for: it could not be compared with the new files, and
 // would be set aside. A volume that HasDeadDamage needs no share of garbage, no missing copy and
-// no drop, because these may wait for its compaction.
+// no drop, because these may wait for its compaction. With a share of 0, one that hasUnnamedDamage needs no garbage either.
 func Compactable(v View, share float64) []Volume {
 	s := newCandidates(v)
 	awaitsDrop := map[volume.ID]bool{}
@@ -72,7 +79,8 @@ func Compactable(v View, share float64) []Volume {
 	var out []Volume
 	for vol := range v.eachVolume {
 		hasGarbage := vol.GarbageShare() > 0 && vol.GarbageShare() >= share
-		wanted := vol.HasDeadDamage() || hasGarbage && !awaitsDrop[vol.Entry.Volume]
+		acceptsDamage := share == 0 && vol.hasUnnamedDamage()
+		wanted := vol.HasDeadDamage() || (hasGarbage || acceptsDamage) && !awaitsDrop[vol.Entry.Volume]
 		if wanted && vol.allCopiesStable(s) {
 			out = append(out, *vol)
 		}

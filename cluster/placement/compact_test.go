@@ -68,4 +68,9 @@ func TestMostGarbageIsCompactedFirst(t *testing.T) {
 	if !slices.Equal(got, []volume.ID{3, 4, 1}) { // without garbage there is nothing to do
 		t.Errorf("%v", got)
 	}
+
+	v.Volumes[1].Copies[0].Report.Damaged = 1
+	if all, some := placement.Compactable(v, 0), placement.Compactable(v, 0.01); len(all) != 4 || len(some) != 3 {
+		t.Errorf("with damage in no known file, a share of 0 takes %d volumes, and another %d", len(all), len(some))
+	}
 }
