@@ -37,3 +37,20 @@ func earlierMasterProblems(cat *catalog.Catalog, members []cluster.Node) (proble
 	}
 	return problems
 }
+
+const secondCluster problemType = "second-cluster"
+
+// secondClusterProblems reports that a host's blank disks have begun this cluster, although the hosts of a working one look
+// for that host. So it was probably one of them.
+func secondClusterProblems(cat *catalog.Catalog, members []cluster.Node, v *cluster.View) []cluster.ViewProblem {
+	if v.Disks == nil || !cat.Unused() {
+		return nil
+	}
+	for _, n := range members {
+		if isOfOtherCluster(cat, n) && cluster.HasLeader(members, n.ClusterID) {
+			p := errorProblem(secondCluster, "these disks have begun a new, empty cluster, while %s belongs to the working cluster %s", hostOf(n.Gossip), n.ClusterID)
+			return []cluster.ViewProblem{withFirstStep(p, `keep clients away, stop weedd, and follow "Losing the first host" in HOST-DISKS.md`)}
+		}
+	}
+	return nil
+}

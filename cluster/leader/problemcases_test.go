@@ -548,6 +548,15 @@ var volumeCases = []problemCase{
 		l.within(time.Second, "no takeover is advised", func() bool { return l.takeoverProblem().What == "" })
 		return l, join
 	}},
+	{is: "second-cluster", says: "Losing the first host", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a", "b", "c")
+		for _, id := range []volume.NodeID{"a", "b", "c"} {
+			l.addDisk(id, true)
+		}
+		leave := l.meetEarlierMaster(cluster.RoleMaster)
+		l.gossip("old", func(n *cluster.Node) { n.Ready = true })
+		return l, leave
+	}},
 	{is: "master-outdated", says: "move raft and cluster-id out", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		return l, l.meetEarlierMaster(cluster.RoleMaster)

@@ -116,6 +116,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		foreignProblems(foreign), foreignShardProblems(foreignStrays(cat, observed), adv.alive, t.opt.Placement),
 		retypedProblems(troubled), changedFilesProblems(troubled.Volumes, v.S3 != nil), t.unreportedProblems(&v, cat, now),
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
+		secondClusterProblems(cat, members, &v),
 		wrongKey.problems(), noKeyProblems(t.opt.AdmitsAnyNode), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members, &v),
 		loneWriteProblems(members, troubled, &v), noRoom, t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)

@@ -34,7 +34,11 @@ loss would take the majority with it. If the command is interrupted, run it agai
 			if err != nil {
 				return err
 			}
-			return o.printDisks(cmd, a, "weedd status says which losses the store survives now")
+			done := "weedd status says which losses the store survives now"
+			if count == 1 {
+				done += "; list the other hosts in gossip.join here, so that blank disks never begin a second cluster"
+			}
+			return o.printDisks(cmd, a, done)
 		},
 	}
 	o.addFlags(cmd)
