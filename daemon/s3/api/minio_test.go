@@ -42,6 +42,20 @@ func TestAListingHasMetadataAsMinIOSpellsIt(t *testing.T) {
 	l.ann.send("GET /bucket?metadata=true", "").fails(s3error.InvalidRequest, "odd")
 }
 
+// mc mirror --preserve lists so, and exits with 0 after a refusal.
+func TestABucketLikeMinIOListsOnlyTheMetadataThatTheCallerMayRead(t *testing.T) {
+	t.Parallel()
+	l := newLab(t).likeMinIO(true)
+	l.ann.send("PUT /bucket/a", "", "X-Amz-Tagging: keep=yes", "X-Amz-Meta-Color: blue").is(200)
+	const request = "GET /bucket?list-type=2&metadata=true"
+	list := allow("ListBucket", "bucket")
+	l.givePolicy("bob", list)
+	l.bob.send(request, "").is(200, "<Key>a<").lacks("keep=yes").lacks("blue")
+	l.givePolicy("bob", list, allow("GetObject", "bucket/*"))
+	l.bob.send(request, "").is(200, "blue").lacks("keep=yes")
+	l.ann.send(request, "").is(200, "blue", "keep=yes")
+}
+
 // Rule N14.
 func TestAListingWithMetadataIsCompleteOrRefused(t *testing.T) {
 	t.Parallel()

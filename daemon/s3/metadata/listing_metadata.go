@@ -20,6 +20,7 @@ func (m *Meta) Size() (n int) {
 
 // addMeta gives each object of a page its Meta. It refuses the page if the caller may not read all of that:
 // a client would take what is left out for absent, and might delete an object because it seems to lack a tag.
+// A bucket like MinIO does leave that out, as its clients expect.
 func addMeta(r *reader, a *access, page *Answer) error {
 	size := 0
 	for i := range page.Objects {
@@ -37,7 +38,9 @@ func addMeta(r *reader, a *access, page *Answer) error {
 			continue
 		}
 		listed.Meta = o.Meta
-		if err := a.requireMeta(listed); err != nil {
+		if a.bucket.LikeMinIO {
+			listed.Meta = a.readableMeta(listed)
+		} else if err := a.requireMeta(listed); err != nil {
 			return s3error.New(s3error.AccessDenied, "A listing with metadata=true would be incomplete at %.1024q. %s", listed.Key, err.(*s3error.Error).Message)
 		}
 		size += o.Meta.Size()
@@ -55,4 +58,23 @@ func (a *access) requireMeta(o *Object) error {
 		a.requireIf(o.Meta.Lock.Retention.isSet(), policy.GetObjectRetention, try),
 		a.requireIf(o.Meta.Lock.LegalHold != nil, policy.GetObjectLegalHold, try),
 	)
+}
+
+// readableMeta returns the parts of o.Meta that the caller may read.
+func (a *access) readableMeta(o *Object) (readable Meta) {
+	try := rights.Attempt{Key: o.Key, OnVersion: !o.Replaced.IsZero(), Stored: o.Meta.stored()}
+	may := func(action policy.Action) bool { return a.requireIf(true, action, try) == nil }
+	if may(policy.GetObject) {
+		readable.Headers, readable.User = o.Meta.Headers, o.Meta.User
+	}
+	if may(policy.GetObjectTagging) {
+		readable.Tags = o.Meta.Tags
+	}
+	if may(policy.GetObjectRetention) {
+		readable.Lock.Retention = o.Meta.Lock.Retention
+	}
+	if may(policy.GetObjectLegalHold) {
+		readable.Lock.LegalHold = o.Meta.Lock.LegalHold
+	}
+	return readable
 }
