@@ -31,6 +31,9 @@ func TestAComparisonChangesNothingAndTellsOfAForgottenJob(t *testing.T) {
 		m.old.s3("PUT", "/logs/today", "of a forgotten job")
 		m.imports(1, "--compare", "differs: later writes of logs", "logs/today: written at the source")
 		m.wantObject("/logs/today", "of the new store")
+		m.old.s3("PUT", "/vault/dump", "of Monday")
+		m.old.s3("DELETE", "/vault/dump", "")
+		m.imports(1, "vault --compare", "vault/dump: an older version was written")
 	})
 }
 

@@ -85,7 +85,7 @@ func (u *usage) check(b *Bucket, known census) Check {
 		c.Detail += ", but the bucket has changed since" + later
 	default:
 		c.Outcome = Held
-		c.Detail += ". MinIO does not count every folder each time, so this says nothing of recent keys"
+		c.Detail += ". MinIO does not count every folder each time, so this does not rule out hidden keys"
 	}
 	return c
 }

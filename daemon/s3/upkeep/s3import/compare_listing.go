@@ -141,7 +141,13 @@ func (l *listingCheck) comparePage(ctx context.Context, entries []entry, byVersi
 		if !l.bucket.Import.IsOpen() {
 			l.listed.add(e.Key, e.LastModified)
 		}
-		if e.isMarker() || byVersions && !e.IsLatest && cmp.Or(e.VersionID, "null") != "null" {
+		isOld := byVersions && !e.IsLatest && cmp.Or(e.VersionID, "null") != "null"
+		if isOld && !e.isMarker() && l.isAfterFinish(e.LastModified) {
+			l.mu.Lock()
+			l.differ(&l.writes, Different, e.Key, "an older version was written at the source at "+e.LastModified.Format(time.RFC3339))
+			l.mu.Unlock()
+		}
+		if e.isMarker() || isOld {
 			continue
 		}
 		stored, err := l.advance(ctx, e.Key)
@@ -246,12 +252,16 @@ func (l *listingCheck) settle(ctx context.Context, key string) error {
 	return nil
 }
 
+// isAfterFinish reports whether a time by the source's clock is after the finish. No object that has come was written during the quiet time.
+func (l *listingCheck) isAfterFinish(modified time.Time) bool {
+	finished := l.bucket.Import.Finished.Add(time.Until(l.source.client.Now()) - quietTime/2)
+	return !l.bucket.Import.IsOpen() && modified.After(finished)
+}
+
 // judgeFinished decides which side has changed a key that differs.
 func (l *listingCheck) judgeFinished(key string, stored, current *metadata.Object) {
-	// By the source's clock. No object that has come was written during the quiet time.
-	finished := l.bucket.Import.Finished.Add(time.Until(l.source.client.Now()) - quietTime/2)
 	switch {
-	case current != nil && current.Modified.After(finished):
+	case current != nil && l.isAfterFinish(current.Modified):
 		l.differ(&l.writes, Different, key, "written at the source at "+current.Modified.Format(time.RFC3339))
 	case stored == nil:
 		l.absent++

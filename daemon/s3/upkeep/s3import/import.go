@@ -331,8 +331,9 @@ func (m *Import) Notes() []Note {
 	}
 	if m.isMinIO {
 		notes = append(notes, Note{"later buckets", "In a bucket that a client creates here, an ACL can make an upload public, unless you set s3.like_minio."})
+		notes = append(notes, Note{"server", "MinIO's own settings are not read. For MINIO_DOMAIN, set s3.domains."})
 		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys come only with --keys FILE. " +
-			"The check \"count\" finds them, but only once MinIO has counted them, which can take hours or days; see limit 24 in LIMITS.md."})
+			"The check \"count\" finds them only once MinIO has counted them, which can take days, and with several drives may never happen; see limit 24 in LIMITS.md."})
 	}
 	return append(notes, Note{"objects", "The ACLs of objects are not read. All objects become private, unless a policy says otherwise."},
 		Note{"server", "Keys, their rights, quotas and all else that the source keeps outside S3 are not read."})
