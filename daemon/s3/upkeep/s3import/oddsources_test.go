@@ -86,6 +86,21 @@ func TestBucketWithANewDateIsTheSameWhileItHasAnOldVersion(t *testing.T) {
 	})
 }
 
+func TestVersionThatNobodyCanHaveDeletedIsKept(t *testing.T) {
+	inLab(t, habits{}, metadata.VersioningEnabled, func(t *testing.T, l *passLab) {
+		l.enableLock()
+		l.put("other", text("x"))
+		deed := l.put("deed", text("y"))
+		deed.lock.Retention = metadata.Retention{Mode: metadata.Compliance, Until: time.Date(2040, 1, 1, 0, 0, 0, 0, time.UTC)}
+		l.settle()
+		l.remove("deed", deed.id)
+		l.expect(l.run(), map[Kind]int64{Failed: 1})
+		if len(l.stored()) != 2 {
+			t.Error(l.stored())
+		}
+	})
+}
+
 func TestNoChecksumIsTakenOnTrust(t *testing.T) {
 	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
 		for _, crc := range []string{"AAAAAQ==", "AAAAAQ==-2"} {

@@ -30,6 +30,9 @@ func (c chaos) newLock() (lock metadata.Lock) {
 	if c.locked && c.oneIn(2) { // some have ended
 		mode := []metadata.LockMode{metadata.Governance, metadata.Compliance}[c.IntN(2)]
 		lock.Retention = metadata.Retention{Mode: mode, Until: time.Date(1995+c.IntN(20), 1, 1, 0, 0, 0, 0, time.UTC)}
+		if mode == metadata.Compliance { // these all have, or the writer could not delete them
+			lock.Retention.Until = lock.Retention.Until.AddDate(-20, 0, 0)
+		}
 	}
 	if c.locked && c.oneIn(2) {
 		lock.LegalHold = new(c.oneIn(2))

@@ -114,6 +114,9 @@ func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 			switch gone, err := s.isGone(ctx, &o); {
 			case err != nil:
 				return err
+			case gone && s.wasUndeletable(&o):
+				s.note(Failed, &o, "the source has lost it despite its retention in the mode COMPLIANCE; weedd keeps its copy")
+				return nil
 			case gone:
 				return s.remove(ctx, &o)
 			}
@@ -125,6 +128,12 @@ func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 	}
 	s.pending.Wait()
 	return present
+}
+
+// wasUndeletable reports whether no client of the source can have deleted a version.
+func (s *strays) wasUndeletable(o *metadata.Object) bool {
+	retention := o.Meta.Lock.Retention
+	return retention.Mode == metadata.Compliance && retention.Until.After(s.Source.client.Now())
 }
 
 // isGone reports whether the source confirms that it has lost a version. It asks by GET, because only a body tells
