@@ -74,7 +74,11 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 			p := warnProblem(disksShared, "%s and %s are on one device, and would be lost together", d.Shares, d.Path)
 			problems = append(problems, withFirstStep(p, "add another disk with weedd disk add, and then run weedd disk remove %s", volume.ShellQuote(d.Path)))
 		case !d.IsMember() && d.State != cluster.DiskMissing && v.Disks.Converting == "":
-			problems = append(problems, unusedDiskProblem(v, d, d.RanApart || mayLackData(v, others)))
+			p := unusedDiskProblem(v, d, d.RanApart || mayLackData(v, others))
+			if d.State == cluster.DiskReplaced && a.catalog.Inherited().BeganWithTakeover() { // limit 3
+				p.First = "the takeover may have continued from unfinished copies, so first check that no file is missing; " + howToExport(d) + cluster.Then + p.First
+			}
+			problems = append(problems, p)
 		}
 	}
 	if v.IsOnlyDisks() && len(v.Disks.Faulty()) > 0 {

@@ -261,6 +261,18 @@ func TestADiskWithoutALabelIsKeptWhileDataIsLost(t *testing.T) {
 	})
 }
 
+func TestAFormerDiskMayHaveMoreAfterATakeover(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := newLab(t, "a")
+		l.inherit("a", 900)
+		l.sees("a takeover is advised", advises("weedd takeover"))
+		l.operate(cluster.Operation{TakeOver: &cluster.TakeOver{}})
+		l.addDisk("a", true)
+		l.mountFormer(cluster.FormerCopy{Path: "/mnt/old", Volume: 900})
+		l.sees("a check comes first", advises("first check that no file is missing"))
+	})
+}
+
 func TestAMissingDiskIsNamedBeforeAVolumeIsForgotten(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l, _ := withLostVolume(t)

@@ -74,6 +74,7 @@ var adviceElsewhere = map[string]string{
 	" can be read, and may have this data":         "TestNoVolumeIsToBeForgottenWhileAFaultyDiskCanBeRead",
 	" cannot be read, but may have this data":      "TestNoVolumeIsToBeForgottenWhileAFurtherDiskCannotBeRead",
 	"if %s was a disk of this store":               "TestADiskWithoutALabelIsKeptWhileDataIsLost",
+	"the takeover may have continued from":         "TestAFormerDiskMayHaveMoreAfterATakeover",
 	" may have a better copy":                      "TestAMissingDiskIsNamedBeforeAVolumeIsForgotten",
 	"if the command refuses, add --force":          "TestADiskWithTheLastCopyIsNotToBeRemoved",
 	"first bring back or replace each faulty disk": "TestWhatAFormerDiskIsNeededFor",
