@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -82,4 +83,22 @@ func (d *Daemon) DiskTrouble() string {
 		}
 	}
 	return ""
+}
+
+// HostDisks implements volumehttp.Scrubber.
+func (b scrubber) HostDisks() string {
+	if !b.daemon.isOnDisks() {
+		return ""
+	}
+	addresses := map[cluster.NodeID]string{}
+	for _, n := range b.daemon.mesh.Members() {
+		if n.Alive {
+			addresses[n.ID] = n.VolumeHTTP
+		}
+	}
+	host, disks := b.daemon.opts.HostDisks(), url.Values{}
+	for _, disk := range host.Members() {
+		disks.Set(disk.Path, addresses[disk.Node])
+	}
+	return disks.Encode()
 }

@@ -148,6 +148,7 @@ type scrubber struct{}
 
 func (scrubber) Scrub(...volume.ID) (int, error) { return 0, nil }
 func (scrubber) ScrubProgress() any              { return nil }
+func (scrubber) HostDisks() string               { return "" }
 
 // outcome is whether a request was allowed.
 type outcome int

@@ -32,10 +32,17 @@ func (a *API) handleStartScrub(x *exchange) error {
 	return nil
 }
 
+// DisksHeader names the disks of a host, since its own port leads to only one of them. Its value has the form of a query:
+// each disk's path, with the address of its node, or with nothing while that is down.
+const DisksHeader = "Weedd-Disks"
+
 // handleScrubProgress returns the scrub progress of each volume.
 func (a *API) handleScrubProgress(x *exchange) error {
 	if err := a.opts.Access.CheckAdminView(x.r); err != nil {
 		return err
+	}
+	if disks := a.opts.Scrub.HostDisks(); disks != "" {
+		x.Header().Set(DisksHeader, disks)
 	}
 	x.sendJSON(http.StatusOK, a.opts.Scrub.ScrubProgress())
 	return nil

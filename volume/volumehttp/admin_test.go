@@ -22,6 +22,8 @@ func (f *fakeScrubber) Scrub(ids ...volume.ID) (int, error) {
 
 func (f *fakeScrubber) ScrubProgress() any { return []int{len(f.asked)} }
 
+func (f *fakeScrubber) HostDisks() string { return "" }
+
 // A scrub is started, and looked at, from the node itself only.
 func TestScrubIsAskedForFromLoopback(t *testing.T) {
 	t.Parallel()

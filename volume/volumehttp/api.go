@@ -55,6 +55,8 @@ type Scrubber interface {
 	// ScrubProgress returns how far each volume is scrubbed, as something that can be written as
 	// JSON.
 	ScrubProgress() any
+	// HostDisks returns the value of DisksHeader; "" unless each disk of this host has a node.
+	HostDisks() string
 }
 
 // ReadMode says what to do with reads of volumes that other nodes hold.

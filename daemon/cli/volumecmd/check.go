@@ -31,7 +31,7 @@ from them. The number of shards stored elsewhere is reported, and is not a probl
 
 With --server, ask a running daemon on this host to scrub its volumes now instead of on
 its schedule, that is, to read them and verify their checksums. The daemon repairs bad
-data from other copies.
+data from other copies. The port of a host with the key disks stands for all its disks.
 
 Exit codes: 0 if there are no problems, 1 if there are, 2 if the check could not run or
 the directories have no volumes. An empty disk of a daemon has no problems.`,

@@ -140,6 +140,14 @@ func (h diskHost) checkFileIDs() {
 		}
 	}
 
+	number, _, _ := strings.Cut(assigned.FID, ",")
+	for _, only := range [][]string{nil, {"--volume", number}} {
+		code, out, said := tool(t, h.binary, append([]string{"volume", "check", "--server", h.volume()}, only...)...)
+		if code != 0 || strings.Count(out, ": volume "+number+": good") < 2 {
+			t.Errorf("a check of the host has not read both copies: exit code %d\n%s%s", code, out, said)
+		}
+	}
+
 	const refusal = "lost with its disk"
 	if r := must(testkit.PostFile(everyNode, "http://"+h.master()+"/submit?replication=000", "file", nil))(t); !bytes.Contains(r.Body, []byte(refusal)) {
 		t.Errorf("a single copy of a file: %d %s", r.Status, r.Body)
