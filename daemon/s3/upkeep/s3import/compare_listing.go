@@ -92,7 +92,7 @@ func (l *listingCheck) results() []Check {
 func (c *comparison) listBy(ctx context.Context, byVersions bool) *listingCheck {
 	l := &listingCheck{comparison: c, listed: census{until: c.countedAt}, next: metadata.Page{Limit: metadata.MaxPage}, tally: tally{tell: c.tell}}
 	l.check = Check{Name: "second listing", Bucket: c.bucket.Name}
-	l.writes = Check{Name: "later writes", Bucket: c.bucket.Name, Detail: "no object was written or deleted at the source since the finish; tags and locks are not compared"}
+	l.writes = Check{Name: "later writes", Bucket: c.bucket.Name, Detail: "no object was written or deleted at the source since the finish; tags, locks, deleted old versions and uploads with an earlier time are not noticed"}
 	l.asking, ctx = errgroup.WithContext(ctx)
 	l.asking.SetLimit(l.Parallel)
 	err := l.listSource(ctx, byVersions)

@@ -154,6 +154,7 @@ func TestKeysThatNoListingShowsAreCountedAndFollowTheSourceOnceNamed(t *testing.
 		l.usage = `{"lastUpdate": "1999-06-01T00:00:00Z", "bucketsUsageInfo": {"photos": {"objectsCount": 2, "versionsCount": 2}}}`
 		l.wantCheck(l.mustProve(), "count", Differs, "2 keys at 1999-06-01")
 		l.wantCheck(l.mustProve("p/1", "typo"), "count", Held, "")
+		l.wantCheck(l.mustProve("//p/1", "/"), "count", Held, "")
 		l.usage = strings.Replace(l.usage, "2}", "3}", 1)
 		l.wantCheck(l.mustProve("p/1"), "count", Differs, "3 versions")
 		for _, v := range []sourceVersion{text("second"), {marker: true}, text("third")} {

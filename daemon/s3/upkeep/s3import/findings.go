@@ -94,7 +94,7 @@ var explanations = map[Kind]string{
 
 	NotFound:    "--keys names these, but the source does not have them.",
 	OnlyCurrent: "--keys names these, and no listing shows them. So only their current versions come.",
-	Absent:      "The source had these before the finish, and weedd lacks them. Unless clients have deleted them since, copy them with a client of S3.",
+	Absent:      "The source has these with a time before the finish, and weedd lacks them. Unless clients have deleted them since, copy them with a client of S3.",
 }
 
 // Explain returns what the kind means for the operator.

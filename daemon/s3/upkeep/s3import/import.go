@@ -237,7 +237,7 @@ func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, erro
 	p := Pass{
 		Source: source, Store: m.Store, Bucket: b.stored, Versioned: s.Versioning != metadata.Unversioned, Locked: s.Lock != nil,
 		StoresPlain: m.activeKey.IsZero(), CountOnly: round.onlyCounts(), Thorough: round.isThorough(), Parallel: m.Parallel, Progress: m.Progress,
-		Keys: m.Keys[b.Name], Found: m.tellerOf(b), CheckDrained: func() error { return m.checkDrained(ctx, b) },
+		Keys: m.keysOf(b), Found: m.tellerOf(b), CheckDrained: func() error { return m.checkDrained(ctx, b) },
 	}
 	p.BeforeRemoval = func() error { // the bucket may have been lost during the pass
 		if err := m.readDate(ctx, b); err != nil {

@@ -36,6 +36,19 @@ func ReadKeys(r io.Reader) (map[string][]string, error) {
 	return keys, lines.Err()
 }
 
+// keysOf returns the keys that the operator has named. An application may know them with leading slashes, which MinIO drops.
+func (m *Import) keysOf(b *Bucket) (keys []string) {
+	if !m.isMinIO {
+		return m.Keys[b.Name]
+	}
+	for _, key := range m.Keys[b.Name] {
+		if key = strings.TrimLeft(key, "/"); key != "" {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
 // takeNamed starts the work for the keys that the operator has named, and that the listing has left out.
 func (m *merge) takeNamed(ctx context.Context) error {
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(m.named)), metadata.MaxPage) {
