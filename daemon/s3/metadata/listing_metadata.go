@@ -61,20 +61,21 @@ func (a *access) requireMeta(o *Object) error {
 }
 
 // readableMeta returns the parts of o.Meta that the caller may read.
-func (a *access) readableMeta(o *Object) (readable Meta) {
+func (a *access) readableMeta(o *Object) Meta {
 	try := rights.Attempt{Key: o.Key, OnVersion: !o.Replaced.IsZero(), Stored: o.Meta.stored()}
 	may := func(action policy.Action) bool { return a.requireIf(true, action, try) == nil }
-	if may(policy.GetObject) {
-		readable.Headers, readable.User = o.Meta.Headers, o.Meta.User
+	readable := o.Meta
+	if !may(policy.GetObject) {
+		readable = Meta{Tags: o.Meta.Tags, Lock: o.Meta.Lock}
 	}
-	if may(policy.GetObjectTagging) {
-		readable.Tags = o.Meta.Tags
+	if !may(policy.GetObjectTagging) {
+		readable.Tags = nil
 	}
-	if may(policy.GetObjectRetention) {
-		readable.Lock.Retention = o.Meta.Lock.Retention
+	if !may(policy.GetObjectRetention) {
+		readable.Lock.Retention = Retention{}
 	}
-	if may(policy.GetObjectLegalHold) {
-		readable.Lock.LegalHold = o.Meta.Lock.LegalHold
+	if !may(policy.GetObjectLegalHold) {
+		readable.Lock.LegalHold = nil
 	}
 	return readable
 }
