@@ -42,7 +42,8 @@ func (m *Import) keysOf(b *Bucket) (keys []string) {
 		return m.Keys[b.Name]
 	}
 	for _, key := range m.Keys[b.Name] {
-		if key = strings.TrimLeft(key, "/"); key != "" {
+		key = strings.TrimLeft(key, "/")
+		if key != "" {
 			keys = append(keys, key)
 		}
 	}
