@@ -94,6 +94,11 @@ func (d HostDisk) IsFaulty() bool {
 	return d.IsMember() && d.State != DiskWorking && d.State != DiskStarting
 }
 
+// IsUnexamined reports whether weedd cannot tell what a further disk has, as when its files belong to another user.
+func (d HostDisk) IsUnexamined() bool {
+	return !d.IsMember() && (d.State == DiskFailing || d.State == DiskHanging)
+}
+
 // Fault describes a faulty disk.
 func (d HostDisk) Fault() string { return fmt.Sprintf("disk %s is %s: %s", d.Path, d.State, d.Why) }
 
@@ -153,6 +158,7 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 	hasData := slices.ContainsFunc(h.Members(), func(d HostDisk) bool { return !d.IsFaulty() && (!d.BlankMaster || d.Replaces == "") })
 	givenUp := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return d.GivenUp })
 	replaced := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return d.CanReturn })
+	unexamined := slices.IndexFunc(h.Disks, HostDisk.IsUnexamined)
 	original := slices.IndexFunc(h.Disks, func(d HostDisk) bool { return len(left) > 0 && d.Duplicates == left[0].Path })
 	switch {
 	case len(left) > votes/2 || slices.ContainsFunc(h.Disks, func(d HostDisk) bool { return d.Master && d.State == DiskStarting }):
@@ -160,6 +166,8 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 	case replaced >= 0:
 		p.First = h.Disks[replaced].Path + " was replaced, but has the metadata; put it back, or unmount it to go on without it"
 		p.Command = "weedd disk replace --undo " + volume.ShellQuote(h.Disks[replaced].Path)
+	case unexamined >= 0:
+		p.First = h.Disks[unexamined].Fault() + "; it may have the metadata, so remove that cause or unmount it, and see the status again"
 	case len(left) > 0 && left[0].OldClone && original >= 0:
 		p.First = fmt.Sprintf("%s is an old clone, so put its original into use: stop weedd, unmount the clone, start weedd with the disk at %s, and see the status again",
 			left[0].Path, h.Disks[original].Path)

@@ -61,7 +61,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		if isUnrecognized(d) {
 			precedeGivingUp(others, fmt.Sprintf("if %s was a disk of this store, it may have these files; no rescue takes them, but %s", d.Path, howToExport(d)))
 		}
-		if isUnexamined(d) {
+		if d.IsUnexamined() {
 			replaceGivingUp(others, d.Path+" cannot be read, but may have this data; first remove that cause, or unmount it")
 		}
 		switch {
@@ -180,7 +180,7 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 		return withFirstStep(p, "keep its files while the store may lack data; %s", howToExport(d))
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
 		return withFirstStep(p, "unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
-	case isUnexamined(d) && mayBeNeeded:
+	case d.IsUnexamined() && mayBeNeeded:
 		return p // it names the cause
 	case d.State != cluster.DiskBlank:
 		return withFirstStep(p, "unmount it")
@@ -192,11 +192,6 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 		return withReplaceCommand(v, p, d.Path)
 	}
 	return withCommand(p, remoteDiskHost(v), "weedd disk add", d.Path)
-}
-
-// isUnexamined reports whether weedd cannot tell what a further disk has, as when its files belong to another user.
-func isUnexamined(d cluster.HostDisk) bool {
-	return !d.IsMember() && (d.State == cluster.DiskFailing || d.State == cluster.DiskHanging)
 }
 
 // isUnrecognized reports whether a further disk can be read, but does not name this store. It may have lost its label or its id.

@@ -34,11 +34,14 @@ func (m Member) hasNameOf(other Member) bool { return m.Name == other.Name }
 // findReturning returns the disk at path, if it may take its place again.
 func findReturning(path string, host cluster.HostDisks, sights []Sight) (Sight, error) {
 	i := slices.IndexFunc(sights, func(s Sight) bool { return s.Path == path })
+	if i >= 0 && sights[i].Trouble == cluster.DiskFailing {
+		return Sight{}, fmt.Errorf("%s cannot be read: %s", path, sights[i].Why)
+	}
 	if i < 0 || !slices.ContainsFunc(host.Disks, func(d cluster.HostDisk) bool { return d.Path == path && d.CanReturn }) {
 		return Sight{}, fmt.Errorf("%s cannot be put back: only a replaced disk with the metadata can, and only until a master leads or is recovered; weedd status says what to do", path)
 	}
 	if sights[i].Trouble != "" {
-		return Sight{}, fmt.Errorf("%s cannot be used: %s; mount it writable, or copy all its files to another disk, and mount that instead", path, sights[i].Why)
+		return Sight{}, fmt.Errorf("%s cannot be used: %s; mount it writable, or copy all its files to another disk with cp -a, and mount that instead", path, sights[i].Why)
 	}
 	return sights[i], nil
 }

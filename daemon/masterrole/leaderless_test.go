@@ -67,3 +67,13 @@ func TestNoRecoveryFromAnOldCloneIsAdvisedWithoutAWord(t *testing.T) {
 		t.Errorf("beside its original: %+v", p)
 	}
 }
+
+func TestNoMetadataIsGivenUpWhileAFurtherDiskCannotBeRead(t *testing.T) {
+	left := cluster.HostDisk{Path: "/1", Node: "a", Master: true, State: cluster.DiskWorking}
+	host := cluster.HostDisks{Disks: []cluster.HostDisk{left, {Path: "/9", State: cluster.DiskFailing, Why: "permission denied"}}}
+	for _, voters := range [][]cluster.HostDisk{nil, {left}} {
+		if p := host.ProblemsWithoutLeader(voters, 3)[0]; p.Command != "" || !strings.Contains(p.First, "/9 is failing: permission denied") {
+			t.Errorf("with %d voters: %+v", len(voters), p)
+		}
+	}
+}

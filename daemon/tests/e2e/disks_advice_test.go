@@ -75,6 +75,7 @@ var adviceElsewhere = map[string]string{
 	" cannot be read, but may have this data":      "TestNoVolumeIsToBeForgottenWhileAFurtherDiskCannotBeRead",
 	"if %s was a disk of this store":               "TestADiskWithoutALabelIsKeptWhileDataIsLost",
 	"the takeover may have continued from":         "TestAFormerDiskMayHaveMoreAfterATakeover",
+	"; it may have the metadata, so":               "TestNoMetadataIsGivenUpWhileAFurtherDiskCannotBeRead",
 	" may have a better copy":                      "TestAMissingDiskIsNamedBeforeAVolumeIsForgotten",
 	"if the command refuses, add --force":          "TestADiskWithTheLastCopyIsNotToBeRemoved",
 	"first bring back or replace each faulty disk": "TestWhatAFormerDiskIsNeededFor",
