@@ -46,7 +46,8 @@ server is up, and every volume has all its copies available. One host can then s
 without clients noticing, so check this before you stop a host and after it is back. The
 exception is a volume with replication 000: its single copy is all that was asked for, so
 --whole succeeds, although its files cannot be read while its host is down. On a cluster
-of several hosts a warning says so.
+of several hosts a warning says so. It also succeeds with masters on fewer than three
+hosts, although uploads and S3 then stop with such a host.
 
 With S3, --whole also needs every master to have up-to-date metadata, and a vote on
 changes to it. If every master has the [s3] section, S3 must be served. While some lack
