@@ -64,7 +64,7 @@ func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 		if ctx.Err() != nil {
 			return checks, ctx.Err()
 		}
-		if earlier := b.checkEarlierRuns(); b.Count(Absent) > 0 && earlier.IsProblem() { // so no client need have deleted them
+		if earlier := b.checkEarlierRuns(); b.Count(Absent) > 0 && earlier.IsProblem() { // the absent objects may never have come
 			checks = append(checks, earlier)
 		}
 		if err == nil && b.State == Importing && b.saved != "" {

@@ -84,7 +84,7 @@ var explanations = map[Kind]string{
 
 	OtherClass:      "These have another storage class or tier at the source, and become STANDARD. Those in an archive must be restored there first.",
 	Decrypted:       "The source encrypts these, but weedd stores them unencrypted. " + refusesSSE + " Turn it on before the import; see weedd s3 encryption --help.",
-	OpaqueETag:      "These have SSE-KMS, so their ETags are not their MD5s. weedd does not send that header, so some clients, such as version 1 of the SDK for Java, take them for damaged. For those, upload them again after the finish.",
+	OpaqueETag:      "These have SSE-KMS, so their ETags are not their MD5s. weedd does not tell clients of SSE-KMS, so some, such as s3cmd, take them for damaged. If yours do, upload them again after the finish.",
 	EncodedMetadata: "These have user metadata that is not ASCII. weedd returns it encoded by RFC 2047, as Amazon does.",
 	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one. Write them again at the source.",
 	OtherParts:      "These keep their ETags, but get other parts and lose a checksum of parts. Each was read twice to verify it.",
