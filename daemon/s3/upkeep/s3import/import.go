@@ -156,7 +156,7 @@ func (m *Import) Pending() []*Bucket {
 func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 	for _, b := range m.Pending() {
 		err := do(b)
-		b.Error, b.isLost = "", b.State == Importing && volume.IsAny(err, errNoBucket, errCreatedAnew)
+		b.Error, b.isLost = "", b.State == Importing && volume.IsAny(err, errNoBucket, errCreatedAnew, errMayBeAnew)
 		switch code := s3error.CodeOf(err); {
 		case err == nil:
 		case ctx.Err() != nil:
@@ -167,6 +167,8 @@ func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 			b.leaveAlone(reason(err))
 		case errors.Is(err, errCreatedAnew):
 			b.Error = fmt.Sprintf("%v; %s", errCreatedAnew, m.howToEnd(b))
+		case errors.Is(err, errMayBeAnew):
+			b.Error = fmt.Sprintf("%v %s", errMayBeAnew, m.howToEnd(b))
 		case b.isLost:
 			b.Error = fmt.Sprintf("%v any more; %s", errNoBucket, m.howToEnd(b))
 		default:

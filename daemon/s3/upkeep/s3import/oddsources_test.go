@@ -86,6 +86,31 @@ func TestBucketWithANewDateIsTheSameWhileItHasAnOldVersion(t *testing.T) {
 	})
 }
 
+func TestBucketWithoutADateLosesNoCopyIfItMayBeNew(t *testing.T) {
+	for _, isEmptyAtFirst := range []bool{false, true} {
+		inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
+			l.created, l.now = time.Time{}, l.bucket.Created.Add(-time.Hour)
+			if isEmptyAtFirst {
+				l.now = l.bucket.Created.Add(time.Minute)
+			}
+			l.put("kept", text("x"))
+			l.put("deleted", text("y"))
+			l.settle()
+			l.remove("deleted", "null")
+			l.wantCheck(l.mustProve(), "second listing", Held, "1 current object")
+
+			l.remove("kept", "null")
+			l.now = l.bucket.Created.Add(time.Hour)
+			l.put("first of the new bucket", text("z"))
+			if _, err := l.prove(); !strings.Contains(fmt.Sprint(err), "may have been created anew") || len(l.stored()) != 1 || l.stored()[0].Key != "kept" {
+				t.Error(err, l.stored())
+			}
+			l.created = l.bucket.Created.Add(-2 * time.Hour) // as other credentials tell
+			l.wantCheck(l.mustProve(), "second listing", Held, "1 current object")
+		})
+	}
+}
+
 func TestVersionThatNobodyCanHaveDeletedIsKept(t *testing.T) {
 	inLab(t, habits{}, metadata.VersioningEnabled, func(t *testing.T, l *passLab) {
 		l.enableLock()

@@ -12,7 +12,10 @@ import (
 // A source that has lost its disk may come back with a new bucket of the same name. weedd's copy is then the only one,
 // so a pass must not make it equal to that bucket.
 
-var errCreatedAnew = errors.New("the source's bucket was created anew, and has lost what was copied")
+var (
+	errCreatedAnew = errors.New("the source's bucket was created anew, and has lost what was copied")
+	errMayBeAnew   = errors.New("the source's bucket has lost its oldest objects, so it may have been created anew; only credentials that may list the source's buckets can tell, so use such, or else")
+)
 
 // hasSameDate reports whether the source's bucket has the date of creation that it had when the import began.
 func (b *Bucket) hasSameDate() bool { return b.created.Sub(b.stored.Created).Abs() < time.Millisecond }
@@ -37,22 +40,44 @@ func (m *Import) checkDrained(ctx context.Context, b *Bucket) error {
 // checkSame returns errCreatedAnew if only weedd has versions from before the creation of the source's bucket.
 // The date alone proves nothing, since some servers renew it with each change of a setting.
 func (b *Bucket) checkSame(ctx context.Context, source *Source) error {
-	if b.stored == nil || b.created.IsZero() || b.hasSameDate() {
+	if b.stored == nil || b.hasSameDate() {
 		return nil
 	}
-	created := b.created.Truncate(time.Second) // as in some listings
-	for listed := source.list(b.stored.Versioning != metadata.Unversioned, ""); listed.hasMore(); {
-		versions, err := listed.next(ctx)
-		if err != nil || slices.ContainsFunc(versions, func(v *version) bool { return v.Modified.Before(created) }) {
-			return err
-		}
+	created, verdict := b.created.Truncate(time.Second), errCreatedAnew // some listings have only seconds
+	proof := created                                                    // a version from before then is in no new bucket
+	if b.created.IsZero() {
+		proof = b.stored.Created.Truncate(time.Second)
+	}
+	oldest, err := b.findOldest(ctx, source, proof)
+	if err != nil || !oldest.IsZero() && oldest.Before(proof) {
+		return err
+	}
+	if b.created.IsZero() { // the bucket may be as young as its oldest version; an empty one is left to checkDrained
+		created, verdict = oldest.Truncate(time.Second), errMayBeAnew
 	}
 	hasOlder := false
-	err := walkStored(ctx, b.stored, func(o *metadata.Object) { hasOlder = hasOlder || o.Modified.Before(created) })
+	err = walkStored(ctx, b.stored, func(o *metadata.Object) { hasOlder = hasOlder || o.Modified.Before(created) })
 	if hasOlder {
-		return errCreatedAnew
+		return verdict
 	}
 	return err
+}
+
+// findOldest returns the time of the oldest version at the source, or zero if it lists none. It stops at one from before enough.
+func (b *Bucket) findOldest(ctx context.Context, source *Source, enough time.Time) (oldest time.Time, _ error) {
+	listed := source.list(b.stored.Versioning != metadata.Unversioned, "")
+	for listed.hasMore() && (oldest.IsZero() || !oldest.Before(enough)) {
+		versions, err := listed.next(ctx)
+		if err != nil {
+			return oldest, err
+		}
+		for _, v := range versions {
+			if oldest.IsZero() || v.Modified.Before(oldest) {
+				oldest = v.Modified
+			}
+		}
+	}
+	return oldest, nil
 }
 
 // HasLiveBucket reports whether a bucket is pending that the source has not lost. Otherwise it may have lost its users too.
