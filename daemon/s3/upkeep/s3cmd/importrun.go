@@ -341,7 +341,7 @@ func (r *importRun) nextStep() string {
 	}
 	words = append(words, r.userWords()...)
 	if r.dryRun {
-		return fmt.Sprintf("\nThis dry run has changed nothing. At the end, writers will have to pause for about %v. This copies while they go on:\n  %s\n",
+		return fmt.Sprintf("\nThis dry run has changed no object, setting or key. At the end, writers will have to pause for about %v. This copies while they go on:\n  %s\n",
 			r.LastPass(), r.cluster.CommandLine(r.cmd, append(words, "--follow")...))
 	}
 	return fmt.Sprintf("\nThe buckets take no writes yet. --compare checks them now. Then stop the applications that write to the source, and finish. That will take about %v:\n  %s\n",
