@@ -233,6 +233,9 @@ func recoverAsError(err *error) {
 // applies the gateway's own rules, and then runs the operation's handler for the caller who has signed.
 func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 	op, err := g.resolve(&w.calls, r, at)
+	if err != nil && g.dropUnsignedACL(w, r, err) {
+		op, err = g.resolve(&w.calls, r, at)
+	}
 	if err != nil {
 		return g.serveUnresolved(w, r, err)
 	}
@@ -264,22 +267,6 @@ func (g *Gateway) serve(w *response, r *s3request.Request, at address) error {
 		return err
 	}
 	g.warnOfOrigins(r, w.calls.corsRules)
-	return nil
-}
-
-// ignoreACL removes the ACL from the headers of a write to a bucket like MinIO, unless the operation has no other purpose.
-func (g *Gateway) ignoreACL(r *s3request.Request, op *route) error {
-	if isRead(r.HTTP) || r.Query.Has("acl") || !s3request.HasSharingACL(r.HTTP.Header) {
-		return nil
-	}
-	b, err := r.PeekAt(g.metadata, r.Bucket)
-	if err != nil {
-		return err
-	}
-	createsIt := b.ID == 0 && op.name == "CreateBucket"
-	if b.LikeMinIO || createsIt && r.CreatesLikeMinIO {
-		r.HTTP.Header = s3request.WithoutACL(r.HTTP.Header)
-	}
 	return nil
 }
 

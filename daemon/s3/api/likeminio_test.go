@@ -179,3 +179,21 @@ func TestTheSettingMarksOnlyNewBuckets(t *testing.T) {
 		l.ann.send("GET "+bucket+"/a", "").is(status)
 	}
 }
+
+func TestABucketLikeMinIOIgnoresAnACLThatIsNotSigned(t *testing.T) {
+	t.Parallel()
+	l := newLab(t).likeMinIO(true)
+	send := func(line string, unsigned ...string) reply {
+		r := l.ann.request(line, "")
+		for _, name := range unsigned {
+			r.Header.Set(name, "public-read")
+		}
+		return l.serve(r)
+	}
+	send("PUT /bucket/a", "X-Amz-Acl").is(200)
+	send("PUT /bucket/a", "X-Amz-Acl", "X-Amz-Meta-A").fails(s3error.AccessDenied)
+	send("PUT /bucket/a?acl", "X-Amz-Acl").fails(s3error.AccessDenied)
+	l.likeMinIO(false)
+	send("PUT /bucket/a", "X-Amz-Acl").fails(s3error.AccessDenied)
+	l.anonymous.send("GET /bucket/a", "").is(403)
+}

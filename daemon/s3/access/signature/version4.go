@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -186,7 +187,7 @@ func parseHeaderNames(list string) []string {
 // refuses a request with a header that must be signed and is not.
 func (r request) addTexts4(c *Claim, signed []string, payload string) (*Claim, error) {
 	if unsigned := strings.Join(unsignedHeaders(r.Header, signed), ", "); unsigned != "" {
-		return nil, s3error.New(s3error.AccessDenied, "The request has headers that must be signed, but are not: %.200s.", unsigned).With("HeadersNotSigned", unsigned)
+		return nil, s3error.New(s3error.AccessDenied, "The request has headers that must be signed, but are not: %.200s.", unsigned).With(headersNotSigned, unsigned)
 	}
 	requests := canonicalRequests(r.Request, r.query, signed, payload)
 	c.canonical, c.sent, c.signedHeaders = requests[0], r.Request, signed
@@ -194,6 +195,17 @@ func (r request) addTexts4(c *Claim, signed []string, payload string) (*Claim, e
 		c.texts = append(c.texts, c.scope.stringToSign(algorithm4, hexSHA256(text)))
 	}
 	return c, nil
+}
+
+const headersNotSigned = "HeadersNotSigned"
+
+// UnsignedHeaders returns the headers for whose missing signature Parse has refused a request.
+func UnsignedHeaders(refusal error) []string {
+	e, ok := errors.AsType[*s3error.Error](refusal)
+	if !ok || len(e.Details) == 0 || e.Details[0].Name != headersNotSigned {
+		return nil
+	}
+	return strings.Split(e.Details[0].Value, ", ")
 }
 
 // unsignedHeaders returns the headers that must be signed and are not, in lower case.

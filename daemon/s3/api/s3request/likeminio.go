@@ -49,8 +49,11 @@ func HasSharingACL(h http.Header) bool {
 // WithoutACL returns a copy of h that asks for no ACL.
 func WithoutACL(h http.Header) http.Header {
 	h = h.Clone()
-	maps.DeleteFunc(h, func(name string, _ []string) bool { return name == "X-Amz-Acl" || isGrantHeader(name) })
+	maps.DeleteFunc(h, func(name string, _ []string) bool { return IsACLHeader(name) })
 	return h
 }
+
+// IsACLHeader reports whether a header asks for an ACL. Its name must be canonical.
+func IsACLHeader(name string) bool { return name == "X-Amz-Acl" || isGrantHeader(name) }
 
 func isGrantHeader(name string) bool { return strings.HasPrefix(name, "X-Amz-Grant-") }
