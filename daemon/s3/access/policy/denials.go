@@ -29,8 +29,8 @@ func CheckDenials(d Document, checkBucketName func(string) error) error {
 	return nil
 }
 
-// PartialDenials returns a sentence for each action that a denial names without a wildcard, but can never apply to.
-// It leaves out the statements that CheckDenials refuses.
+// PartialDenials returns a sentence for each bucket that a denial names but can never apply to, and for each such action
+// without a wildcard. It leaves out the statements that CheckDenials refuses.
 func PartialDenials(d Document, checkBucketName func(string) error) (warnings []string) {
 	parsed, claims, err := ParseOfKey(Newest, []Document{d})
 	if err != nil {
@@ -38,7 +38,13 @@ func PartialDenials(d Document, checkBucketName func(string) error) (warnings []
 	}
 	sample := sampleVariables(claims)
 	for i, s := range parsed.Statements {
-		if !s.Deny || s.Actions.Not || s.checkMeetable(sample, checkBucketName) != nil {
+		if !s.Deny || s.checkMeetable(sample, checkBucketName) != nil {
+			continue
+		}
+		for _, resource := range s.missedResources(sample, checkBucketName) {
+			warnings = append(warnings, fmt.Sprintf("Policy %q: Statement %d denies nothing for %.100q: a bucket is %sBUCKET, and its objects are %[4]sBUCKET/*.", d.Name, i+1, arn+resource, arn))
+		}
+		if s.Actions.Not {
 			continue
 		}
 		for _, name := range s.Actions.Members {
@@ -57,6 +63,27 @@ func PartialDenials(d Document, checkBucketName func(string) error) (warnings []
 		}
 	}
 	return warnings
+}
+
+// missedResources returns the resources that no request can match, unless one can match another resource of the same bucket.
+// So it leaves out the usual pair of BUCKET and BUCKET/*, of which an action needs only one.
+func (s *Statement) missedResources(sample Variables, checkBucketName func(string) error) []string {
+	if s.Resources.Not {
+		return nil
+	}
+	bucketOf := func(resource string) string {
+		bucket, _, _ := strings.Cut(resource, "/")
+		return bucket
+	}
+	isMet := map[string]bool{}
+	for _, resource := range s.Resources.Members {
+		alone := *s
+		alone.Resources = Set{Members: []string{resource}}
+		if alone.checkMeetable(sample, checkBucketName) == nil {
+			isMet[bucketOf(resource)] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(s.Resources.Members), func(resource string) bool { return isMet[bucketOf(resource)] })
 }
 
 // whyNotMet says why no request for the only action of s matches s.

@@ -26,3 +26,20 @@ func TestTheActionThatADenialMissesIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestTheBucketThatADenialMissesIsNamed(t *testing.T) {
+	for _, c := range []struct{ action, first, second, want string }{
+		{"DeleteObject", "home", "other/*", "home"},
+		{"ListBucket", "home", "other/*", "other/*"},
+		{"DeleteObject", "home", "home/*", ""},
+		{"*", "home", "other/*", ""},
+	} {
+		text := fmt.Sprintf(`{"Statement": {"Effect": "Deny", "Action": "s3:%s", "Resource": ["arn:aws:s3:::%s", "arn:aws:s3:::%s"]}}`, c.action, c.first, c.second)
+		warnings := PartialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil })
+		_, got, _ := strings.Cut(strings.Join(warnings, "\n"), `denies nothing for "arn:aws:s3:::`)
+		got, _, _ = strings.Cut(got, `"`)
+		if got != c.want || len(warnings) > 1 {
+			t.Errorf("%+v: %q", c, warnings)
+		}
+	}
+}
