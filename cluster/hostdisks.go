@@ -49,7 +49,7 @@ type HostDisk struct {
 	Name   string    `json:"name,omitempty"`   // of that node; a replacement inherits it
 	Master bool      `json:"master,omitempty"` // it has a copy of the cluster's state, and of the metadata of S3
 	Shares string    `json:"shares,omitempty"` // the path of another disk of the store on the same device
-	Unfit  string    `json:"unfit,omitempty"`  // what keeps a blank disk from being taken at the path, as when nothing is mounted there
+	Unfit  string    `json:"unfit,omitempty"`  // what keeps a blank or returning disk from being taken at the path, as when nothing is mounted there
 
 	// BlankMaster says that its master runs without raft state, and so has no vote until a leader gives it one.
 	BlankMaster bool `json:"blank_master,omitempty"`
@@ -163,6 +163,8 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 	switch {
 	case len(left) > votes/2 || slices.ContainsFunc(h.Disks, func(d HostDisk) bool { return d.Master && d.State == DiskStarting }):
 		p.What, p.First = "no master leads", "wait a moment for the election; if it does not end, weedd doctor checks the disks"
+	case replaced >= 0 && h.Disks[replaced].Unfit != "":
+		p.First = h.Disks[replaced].Path + " was replaced, but has the metadata" + Then + h.Disks[replaced].Unfit + Then + "see the status again"
 	case replaced >= 0:
 		p.First = h.Disks[replaced].Path + " was replaced, but has the metadata; put it back, or unmount it to go on without it"
 		p.Command = "weedd disk replace --undo " + volume.ShellQuote(h.Disks[replaced].Path)

@@ -40,6 +40,9 @@ func Judge(known *Roster, sights []Sight) (*Roster, []cluster.HostDisk) {
 			d := cluster.HostDisk{Path: s.Path, CanReturn: r.canReturn(s)}
 			d.RanApart = !d.CanReturn && r.hasRunApart(&s)
 			d.State, d.Why = r.stateOfNonMember(s)
+			if d.CanReturn && s.Trouble != "" {
+				d.Unfit = s.howToMakeUsable()
+			}
 			if m, _ := r.Member(s.Node); d.State == cluster.DiskDuplicate {
 				d.Duplicates = m.Path
 			}

@@ -1,6 +1,7 @@
 package diskset
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -31,6 +32,11 @@ func (r *Roster) canReturn(s Sight) bool {
 
 func (m Member) hasNameOf(other Member) bool { return m.Name == other.Name }
 
+// howToMakeUsable is the advice for a disk with some trouble that is to take its place again.
+func (s Sight) howToMakeUsable() string {
+	return fmt.Sprintf("%s cannot be used: %s; mount it writable, or copy all its files to another disk with cp -a, and mount that instead", s.Path, s.Why)
+}
+
 // findReturning returns the disk at path, if it may take its place again.
 func findReturning(path string, host cluster.HostDisks, sights []Sight) (Sight, error) {
 	i := slices.IndexFunc(sights, func(s Sight) bool { return s.Path == path })
@@ -41,7 +47,7 @@ func findReturning(path string, host cluster.HostDisks, sights []Sight) (Sight, 
 		return Sight{}, fmt.Errorf("%s cannot be put back: only a replaced disk with the metadata can, and only until a master leads or is recovered; weedd status says what to do", path)
 	}
 	if sights[i].Trouble != "" {
-		return Sight{}, fmt.Errorf("%s cannot be used: %s; mount it writable, or copy all its files to another disk with cp -a, and mount that instead", path, sights[i].Why)
+		return Sight{}, errors.New(sights[i].howToMakeUsable())
 	}
 	return sights[i], nil
 }

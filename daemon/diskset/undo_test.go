@@ -34,6 +34,10 @@ func TestAReplacedMasterReturnsOnlyUntilOneLeads(t *testing.T) {
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: %v", name, err)
 		}
+		problems := (&cluster.HostDisks{Disks: disks}).ProblemsWithoutLeader(nil, 3)
+		if advice := problems[len(problems)-1]; strings.Contains(advice.Command, "--undo") != (err == nil) {
+			t.Errorf("%s: the advice is %+v, and the command gives %v", name, advice, err)
+		}
 		if err != nil {
 			continue
 		}
