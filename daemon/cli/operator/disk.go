@@ -155,7 +155,7 @@ The loss of one of them then stops S3, until it is back or you run "weedd recove
 		},
 	}
 	o.addFlags(cmd)
-	cmd.Flags().BoolVar(&o.change.Force, "force", false, "remove it although another disk is out of use")
+	cmd.Flags().BoolVar(&o.change.Force, "force", false, "remove it although another disk is out of use, or the others seem too small")
 	return cmd
 }
 
@@ -302,8 +302,11 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 		return a, err
 	}
 	if v, err := o.summary(cmd); err == nil && !v.AwaitsReports() && !v.HasRoomWithout(a.Old.Node) {
-		command.Lines(cmd.ErrOrStderr()).Linef("the other disks seem too small for all data, and uploads fail once they are full; "+
-			"add a disk, or interrupt this command and run weedd drain --undo %s", volume.ShellQuote(a.Old.Path))
+		const tooSmall = "the other disks seem too small for all data, and uploads fail once they are full"
+		if !a.Old.IsFaulty() && !o.change.Force {
+			return a, errors.New(tooSmall + "; first add a disk or delete objects, or give --force")
+		}
+		command.Lines(cmd.ErrOrStderr()).Linef("%s; add a disk, or interrupt this command and run weedd drain --undo %s", tooSmall, volume.ShellQuote(a.Old.Path))
 	}
 	out, err := o.request(cmd, cluster.Operation{Drain: &cluster.Drain{Node: string(a.Old.Node)}})
 	if err == nil && out.Drain != nil {

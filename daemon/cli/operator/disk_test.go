@@ -74,6 +74,26 @@ func TestTheRemovalOfAMastersDiskWaitsForTheOtherMastersBeforeAndAfter(t *testin
 	wantVotes("the command ends")
 }
 
+func TestAWorkingDiskWhoseDataDoesNotFitIsRemovedOnlyByForce(t *testing.T) {
+	t.Parallel()
+	v := drainedView(0)
+	v.Disks, v.Coding.Plain.Bytes = &cluster.HostDisks{}, 1<<30
+	v.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "b", URL: "host:9404"}}}
+	m := clitest.StartMaster(t)
+	m.Respond(200, cluster.Outcome{Drain: &v.Drains[0]})
+	m.SetViews([]cluster.View{v})
+	startSupervisor(t, m, func(diskset.Request) diskset.Answer {
+		return diskset.Answer{Old: cluster.HostDisk{Path: "/a", Node: "a", State: cluster.DiskWorking}}
+	})
+	_, _, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "/a")
+	if err == nil || !strings.Contains(err.Error(), "too small") || m.LastOperation().Drain != nil {
+		t.Errorf("without --force: %v, %+v", err, m.LastOperation())
+	}
+	if _, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "--force", "/a"); err != nil || !strings.Contains(said, "drain --undo") {
+		t.Errorf("with --force: %v, %q", err, said)
+	}
+}
+
 func TestOnlyAConfiguredPathGetsAnotherOwner(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
