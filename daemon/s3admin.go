@@ -28,7 +28,7 @@ func (d *Daemon) adminRoutes() []web.Route {
 		Targets: s3admin.TargetOptions{Test: d.testTarget, Open: d.openTarget, View: m.metadata.View, Now: d.clock.Now, Dial: vnet.DialFunc(d.opts.Net)},
 	})
 	m.adminCalls = &admincall.Master{
-		Metadata: audited, IsHeldElsewhere: m.metadata.IsHeldElsewhere, Record: audited.Record, IsUnanimous: m.metadata.IsUnanimous,
+		Metadata: audited, IsHeldElsewhere: m.metadata.IsHeldElsewhere, Keys: m.keys.Keys, Record: audited.Record, IsUnanimous: m.metadata.IsUnanimous,
 		Snapshot: func(ctx context.Context) (admincall.Snapshot, error) { return m.metadata.Snapshot(ctx) },
 		Compact:  func(ctx context.Context, c cluster.Compact) error { return m.Master().Compact(ctx, c) },
 	}

@@ -127,7 +127,11 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cl
 	if d.Unfit != "" {
 		step += ", " + d.Unfit
 	}
-	step = d.HowToBringBack() + ", and nothing else is needed; if it is permanently lost, " + step
+	bringBack := d.HowToBringBack()
+	if lost := v.S3.LostBlobs(); lost == nil || lost.Blobs == 0 { // otherwise its records may be cut off when it returns
+		bringBack += ", and nothing else is needed"
+	}
+	step = bringBack + "; if it is permanently lost, " + step
 	if d.Master && v.S3.LacksLeader() {
 		step += cluster.Then + "see to it that the metadata of S3 has a leader, from which a new disk gets it"
 	} else if len(v.Disks.Members()) > cluster.MetadataCopies && len(v.Disks.Faulty()) == 1 && !lacksSource && v.HasRoomWithout(d.Node) {

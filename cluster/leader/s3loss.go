@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"weedd/cluster"
 	"weedd/volume"
@@ -43,7 +42,7 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 // maxNamedTails limits the folders in cut/ that the advice names.
 const maxNamedTails = 5
 
-// cutTailSteps says how to save the records of S3 that were cut off, the newest first.
+// cutTailSteps says how to repair objects from the records of S3 that were cut off, the newest first.
 func cutTailSteps(v *cluster.View) []string {
 	type nodeTail struct {
 		volume.CutTail
@@ -61,14 +60,25 @@ func cutTailSteps(v *cluster.View) []string {
 		return nil
 	}
 	slices.SortStableFunc(tails, func(a, b nodeTail) int { return a.Compare(b.CutTail) })
-	steps := []string{"records that were cut off may have their bytes; save them now, since weedd keeps them only for a week, unless their directory ends in -kept"}
+	var hosts []volume.NodeID // one node of each
+	commands := map[volume.NodeID]string{}
 	for _, t := range tails[:min(len(tails), maxNamedTails)] {
-		steps = append(steps, fmt.Sprintf("for those cut off on %s, run on the host of node %s: %s", t.At.UTC().Format(time.DateOnly), t.node, t.ExportCommand()))
+		if v.IsOneHost() {
+			t.node = tails[0].node
+		}
+		if commands[t.node] == "" {
+			hosts, commands[t.node] = append(hosts, t.node), "weedd s3 salvage"
+		}
+		commands[t.node] += " --from " + volume.ShellQuote(t.Path)
+	}
+	steps := []string{"records that were cut off may have their bytes; use them now, since weedd keeps them only for a week, unless their directory ends in -kept"}
+	for _, node := range hosts {
+		steps = append(steps, fmt.Sprintf("run on the host of node %s: %s", node, commands[node]))
 	}
 	if more := len(tails) - maxNamedTails; more > 0 {
 		steps = append(steps, fmt.Sprintf("do the same for %d more, which weedd events --since 0 names", more))
 	}
-	return append(steps, `to put objects together from those files, follow "Records that were cut off" in TOOLS.md`)
+	return steps
 }
 
 // metadataDamageProblem reports a master that has found damage in its database of S3's metadata, and runs on until it

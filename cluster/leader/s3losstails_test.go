@@ -27,7 +27,18 @@ func TestTheAdviceNamesOnlyTheNewestTailsThatMayHaveObjects(t *testing.T) {
 		v.Nodes[0].CutTails = append(v.Nodes[0].CutTails, tail(fmt.Sprint("/my disk/cut/", i), i))
 	}
 	advice := strings.Join(cutTailSteps(v), "\n")
-	if strings.Count(advice, "export '/my disk/cut/") != maxNamedTails || strings.Contains(advice, "cut/1'") || !strings.Contains(advice, "2 more") {
+	if strings.Count(advice, "--from '/my disk/cut/") != maxNamedTails || strings.Contains(advice, "cut/1'") || !strings.Contains(advice, "2 more") {
 		t.Errorf("the advice is:\n%s", advice)
+	}
+}
+
+func TestAMissingDiskIsNotCalledEnoughWhileObjectsLackData(t *testing.T) {
+	for _, lost := range []int64{0, 1} {
+		disk := cluster.HostDisk{Path: "/mnt/b", Node: "b", State: cluster.DiskMissing}
+		v := &cluster.View{Disks: &cluster.HostDisks{Disks: []cluster.HostDisk{disk}}, S3: &cluster.ViewS3{}}
+		v.S3.Contents = &cluster.S3Contents{S3Sweep: cluster.S3Sweep{Lost: &cluster.S3Loss{Blobs: lost}}}
+		if first := faultyDiskProblem(v, disk, false).First; strings.Contains(first, "nothing else is needed") != (lost == 0) {
+			t.Errorf("with %d lost blobs: %s", lost, first)
+		}
 	}
 }

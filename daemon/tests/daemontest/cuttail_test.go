@@ -1,12 +1,9 @@
 package daemontest_test
 
 import (
-	"archive/tar"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -19,7 +16,6 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/cli"
 	"weedd/daemon/config"
-	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume"
@@ -77,14 +73,14 @@ func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 				d.await(wholeLine, 0, "  healthy")
 				cutPower(damaged)
 				n.Start()
-				d.awaitUnhealthy("objects are lost", "2 objects of S3 cannot be read for lack of 3 pieces", "-kept --volume ")
+				d.awaitUnhealthy("objects are lost", "2 objects of S3 cannot be read for lack of 3 pieces", "weedd s3 salvage --from ")
 				l.expect(gateway, "/earlier", earlier)
 
 				advice := cutEvent.FindStringSubmatch(d.await("weedd events", 0, "intact records were cut off"))
 				if advice == nil {
 					t.Fatal("the event has no advice")
 				}
-				d.awaitUnhealthy("weedd " + advice[1] + "\n")
+				d.awaitUnhealthy("weedd s3 salvage --from " + advice[2] + "\n")
 				out, path := exportInto(t, t.TempDir(), advice[1])
 				if out.Exit != 1 || !strings.Contains(out.Stderr, "wrote 2 files") {
 					t.Errorf("%s: %+v", advice[1], out)
@@ -98,6 +94,8 @@ func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 				if events := d.await("weedd events", 0); len(cutEvent.FindAllString(events, -1)) != 1 {
 					t.Errorf("after a restart:\n%s", events)
 				}
+				d.want("weedd s3 salvage --from "+advice[2], 1, "repaired: photos/later", "not repaired: photos/damaged")
+				l.expect(gateway, "/later", later)
 				if err := os.RemoveAll(advice[2]); err != nil || len(daemontest.Glob("cut/*", n)) > 0 {
 					t.Errorf("the advice leaves %v: %v", daemontest.Glob("cut/*", n), err)
 				}
@@ -176,33 +174,18 @@ func loseToSnapshot(t *testing.T, c *restoredCase, write func()) *daemontest.Nod
 	return newer
 }
 
-// piecesIn adds the files of an export to pieces, by the key of their object and their offset in it.
-func piecesIn(t *testing.T, path string, pieces map[string]map[int64][]byte) {
-	t.Helper()
-	saved, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for r := tar.NewReader(bytes.NewReader(saved)); ; {
-		h, err := r.Next()
-		if err != nil {
-			return
-		}
-		var label blobs.Label
-		if json.Unmarshal([]byte(h.PAXRecords["WEEDD.pairs"]), &label) == nil {
-			pieces[label.Key][label.Offset], _ = io.ReadAll(r)
-		}
-	}
-}
-
-func startWithTwoCopies(t *testing.T) *blobLab {
-	l := startBlobLab(t, []cluster.Role{cluster.RoleMaster, cluster.RoleVolume, cluster.RoleVolume}, func(cfg *config.Config) { cfg.Master.WritableVolumes = 1 })
+func startWithTwoCopies(t *testing.T, change ...func(*config.Config)) *blobLab {
+	change = append(change, func(cfg *config.Config) { cfg.Master.WritableVolumes = 1 })
+	l := startBlobLab(t, []cluster.Role{cluster.RoleMaster, cluster.RoleVolume, cluster.RoleVolume}, change...)
 	l.Expect(warnings.CopyDiffers...)
 	l.must(l.Nodes[0], http.MethodPut, "/earlier", l.bytes(100))
 	return l
 }
 
-var advisedExport = regexp.MustCompile(`run on the host of \S+: weedd (volume export (\S+) .*)`)
+var (
+	advisedSalvage = regexp.MustCompile(`run on the host of \S+: (weedd s3 salvage .*)`)
+	advisedDir     = regexp.MustCompile(`--from (\S+)`)
+)
 
 func TestObjectsThatARestoredHostHasCutOffComeBackAsAdvised(t *testing.T) {
 	t.Parallel()
@@ -210,13 +193,12 @@ func TestObjectsThatARestoredHostHasCutOffComeBackAsAdvised(t *testing.T) {
 		l := startWithTwoCopies(t)
 		gateway, d := l.Nodes[0], s3Desk{l.Cluster}
 		c := &restoredCase{Cluster: l.Cluster, id: l.blobsOf("earlier")[0].ID.Volume}
-		objects, pieces := map[string][]byte{"first": l.bytes(2*labBlobSize + 1), "second": l.bytes(100)}, map[string]map[int64][]byte{}
+		objects := map[string][]byte{"first": l.bytes(2*labBlobSize + 1), "second": l.bytes(100)}
 		var n *daemontest.Node
-		for _, key := range slices.Sorted(maps.Keys(objects)) {
+		for i, key := range slices.Sorted(maps.Keys(objects)) {
 			n = loseToSnapshot(t, c, func() { l.must(gateway, http.MethodPut, "/"+key, objects[key]) })
-			pieces[key] = map[int64][]byte{}
 			l.Await("the status names each directory", func() error {
-				if _, out := d.try(wholeLine); len(advisedExport.FindAllString(out, -1)) != len(pieces) {
+				if _, out := d.try(wholeLine); len(advisedDir.FindAllString(out, -1)) != i+1 {
 					return errors.New(out)
 				}
 				return nil
@@ -226,13 +208,13 @@ func TestObjectsThatARestoredHostHasCutOffComeBackAsAdvised(t *testing.T) {
 		n.Start()
 		d.await("weedd s3 check", 1, "see weedd status, which names any directory in cut/")
 		d.await("weedd s3 salvage --dry-run", 0, "0 objects")
-		status, dir := d.await(wholeLine, 0, "2 objects of S3", "only for a week", "run on the host of "+n.Self.VolumeHTTP), t.TempDir()
-		for _, advice := range advisedExport.FindAllStringSubmatch(status, -1) {
-			out, saved := exportInto(t, dir, advice[1])
-			if err := errors.Join(out.Want(0), os.RemoveAll(advice[2])); err != nil {
+		status, saved := d.await(wholeLine, 0, "2 objects of S3", "only for a week", "run on the host of "+n.Self.VolumeHTTP), "weedd s3 salvage"
+		for _, advice := range advisedDir.FindAllStringSubmatch(status, -1) {
+			dir := t.TempDir()
+			if err := errors.Join(os.CopyFS(dir, os.DirFS(advice[1])), os.RemoveAll(advice[1])); err != nil {
 				t.Fatal(err)
 			}
-			piecesIn(t, saved, pieces)
+			saved += " --from " + dir
 		}
 		l.Await("the status no longer names what was deleted", func() error {
 			if _, out := d.try(wholeLine); !strings.Contains(out, "2 objects of S3") || strings.Contains(out, "cut off") {
@@ -240,14 +222,45 @@ func TestObjectsThatARestoredHostHasCutOffComeBackAsAdvised(t *testing.T) {
 			}
 			return nil
 		})
+		d.want(saved, 0, "repaired 2 of 2")
 		for key, want := range objects {
-			var joined []byte
-			for _, offset := range slices.Sorted(maps.Keys(pieces[key])) {
-				joined = append(joined, pieces[key][offset]...)
-			}
-			l.must(gateway, http.MethodPut, "/"+key, joined)
 			l.expect(gateway, "/"+key, want)
 		}
+		d.await(wholeLine, 0, "  healthy")
+	})
+}
+
+// The damaged copy leads alone, so the intact one is cut too when it returns.
+func TestEncryptedObjectsOfACopyThatReturnsLateComeBackAsAdvised(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startWithTwoCopies(t, func(cfg *config.Config) {
+			if cfg.Has(cluster.RoleMaster) {
+				daemontest.WithEncryptionKeys(daemontest.KeyA)(0, cfg)
+			}
+		})
+		gateway, d := l.Nodes[0], s3Desk{l.Cluster}
+		d.await("weedd s3 encryption use", 0)
+		c := &restoredCase{Cluster: l.Cluster, id: l.blobsOf("earlier")[0].ID.Volume}
+		c.AwaitWhole()
+		damaged, intact := c.holders()
+		cutDamaged, cutIntact := preparePowerCut(t, damaged, copyOf(damaged, c.id)), preparePowerCut(t, intact, copyOf(intact, c.id))
+		object := l.bytes(4 * labBlobSize)
+		l.must(gateway, http.MethodPut, "/object", object)
+		stored, err := os.ReadFile(copyOf(damaged, c.id))
+		if err != nil {
+			t.Fatal(err)
+		}
+		cutIntact(nil)
+		cutDamaged(stored[3*labBlobSize/2:][:100]) // one blob stays in the volume
+		damaged.Start()
+		d.await(wholeLine, 1, "1 object of S3", "weedd s3 salvage --from ")
+		intact.Start()
+		status := d.await(wholeLine, 0, "run on the host of "+intact.Self.VolumeHTTP)
+		for _, advice := range advisedSalvage.FindAllStringSubmatch(status, -1) {
+			d.try(advice[1])
+		}
+		l.expect(gateway, "/object", object)
 		d.await(wholeLine, 0, "  healthy")
 	})
 }

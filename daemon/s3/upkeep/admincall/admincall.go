@@ -112,6 +112,7 @@ var Admin = metadata.Caller{Admin: true}
 type Master struct {
 	Metadata metadata.Store
 	Blobs    blobs.Store
+	Keys     func() *seal.Keys // its result may be nil
 	// IsHeldElsewhere reports whether another master has an encryption key that this one lacks.
 	IsHeldElsewhere func(seal.KeyID) bool
 	Record          func(context.Context, metadata.Report) // as s3admin.Audited does

@@ -158,14 +158,14 @@ func (m *Master) compare(ctx context.Context, old *metadata.ReferencedContent, w
 func (m *Master) move(ctx context.Context, id metadata.ContentID) (size int64, _ error) {
 	old, err := m.referencedContent(ctx, id)
 	if err != nil {
-		return 0, unlessGarbage(err)
+		return 0, UnlessGarbage(err)
 	}
 	err = m.swapForCopy(ctx, old)
 	if err == nil {
 		return old.Part.Size, nil
 	}
 	if _, gone := m.referencedContent(ctx, id); gone != nil { // its blobs may have been collected, which is no loss
-		return 0, unlessGarbage(gone)
+		return 0, UnlessGarbage(gone)
 	}
 	object := fmt.Sprintf("Object %q of bucket %q", old.Key, old.Bucket)
 	if old.Version != "" {
@@ -180,8 +180,8 @@ func (m *Master) move(ctx context.Context, id metadata.ContentID) (size int64, _
 	return 0, err
 }
 
-// unlessGarbage returns the error of a query for a content, or nil if that says that the content is garbage.
-func unlessGarbage(err error) error {
+// UnlessGarbage returns the error of a query for a content, or nil if that says that the content is garbage.
+func UnlessGarbage(err error) error {
 	if s3error.CodeOf(err) == s3error.PreconditionFailed {
 		return nil
 	}

@@ -1,8 +1,11 @@
 package admincall
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +25,14 @@ func (client Client) Read(ctx context.Context, w io.Writer, blobs []metadata.Blo
 	return err
 }
 
+// Decrypt writes the plain bytes of a sealed blob to w. The caller has its stored bytes, and the master has the key.
+func (client Client) Decrypt(ctx context.Context, w io.Writer, b metadata.Blob, stored []byte) error {
+	c := metadata.Command{PutPart: &metadata.PutPart{Content: metadata.Content{Blobs: []metadata.Blob{b}}}}
+	head := binary.BigEndian.AppendUint64(headOf(c), uint64(len(stored)))
+	_, err := client.send(ctx, Call{Name: "read", Head: head, In: bytes.NewReader(stored), Out: w})
+	return err
+}
+
 // Copy sends a RestoreObject or a PutPart whose content has blobs that no object refers to. The master
 // stores copies of them for the command, because the metadata refuses blobs from below its floor (rule N6).
 func (client Client) Copy(ctx context.Context, c metadata.Command) error {
@@ -30,12 +41,37 @@ func (client Client) Copy(ctx context.Context, c metadata.Command) error {
 }
 
 // readBlobs writes the bytes of the blobs of a command's content to out. It does not send the command.
-func (m *Master) readBlobs(ctx context.Context, c metadata.Command, _ io.Reader, out io.Writer) (any, error) {
+// If bytes follow that, they are those of its one blob, and are only decrypted.
+func (m *Master) readBlobs(ctx context.Context, c metadata.Command, in io.Reader, out io.Writer) (any, error) {
 	content, _ := contentOf(&c)
 	if content == nil {
 		return nil, errNotAllowed
 	}
+	if size, follows := readSize(in); follows {
+		return m.decrypt(ctx, out, content.Blobs, in, size)
+	}
 	if err := m.Blobs.Read(ctx, out, content.Blobs, 0, sizeOf(content.Blobs)); err != nil {
+		return unreadable(ctx, err)
+	}
+	return reply{}, nil
+}
+
+// decrypt reads the whole blob first, since not every client can send and receive at once.
+func (m *Master) decrypt(ctx context.Context, out io.Writer, list []metadata.Blob, in io.Reader, size int64) (any, error) {
+	if len(list) != 1 || size > seal.StoredSize(metadata.MaxBlobSize) {
+		return nil, errNotAllowed
+	}
+	stored := make([]byte, size)
+	if _, err := io.ReadFull(in, stored); err != nil {
+		return nil, err
+	}
+	opener, err := m.Keys().NewOpener(out, list[0].Seal, list[0].Size, 0, list[0].Size)
+	if err != nil {
+		return unreadable(ctx, err)
+	}
+	_, err = opener.Write(stored)
+	err = cmp.Or(err, opener.Close())
+	if err != nil {
 		return unreadable(ctx, err)
 	}
 	return reply{}, nil

@@ -34,6 +34,7 @@ const parallelCopies = 8
 type salvageOptions struct {
 	common
 	bucket, dir             string
+	from                    []string
 	dryRun, skipMissingKeys bool
 }
 
@@ -41,7 +42,7 @@ func newSalvageCommand() *cobra.Command {
 	var o salvageOptions
 	cmd := &cobra.Command{
 		Use:   "salvage",
-		Short: "Copy objects whose metadata is lost into a new bucket or a directory",
+		Short: "Copy objects whose metadata is lost, or repair those whose data was cut off",
 		Long: `Find the objects whose data is still on the disks but whose metadata is lost, as can
 happen after "weedd takeover" or "weedd recover". Copy them into a new private bucket or a
 directory. If a backup has them, restore that first, because it also brings back their
@@ -59,18 +60,23 @@ For encrypted objects, the master must have their encryption keys. They are encr
 again in a bucket, but written unencrypted into a directory. If
 "weedd s3 encryption reseal" has rewritten a version, it counts as uploaded at that time.
 
+With --from, the command instead repairs objects that have their metadata but lack data. It
+takes that from a directory in cut/ or aside/, which "weedd status" names.
+
 Run this command on a master's host, or on a host listed in access.admin.
 
 Exit codes: 0 if everything was copied, 1 if something could not be read or written, 2 if
 no master could answer or the command line is wrong.`,
 		Example: `  weedd s3 salvage --dry-run
   weedd s3 salvage --bucket salvaged
-  weedd s3 salvage --dir /mnt/usb/salvaged`,
+  weedd s3 salvage --dir /mnt/usb/salvaged
+  weedd s3 salvage --from /srv/data/weedd/cut/DIRECTORY`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
 	o.addFlags(cmd)
 	cmd.Flags().StringVar(&o.bucket, "bucket", "", "copy into a new bucket of this `name`; at first no key has a right on it")
 	cmd.Flags().StringVar(&o.dir, "dir", "", "copy into this `directory`")
+	cmd.Flags().StringArrayVar(&o.from, "from", nil, "repair objects that lack data from the volume files in this `directory`; may be repeated")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the objects, and copy nothing")
 	cmd.Flags().BoolVar(&o.skipMissingKeys, "skip-missing-keys", false, "skip objects whose encryption key the master lacks")
 	return cmd
@@ -99,6 +105,9 @@ const (
 )
 
 func (o *salvageOptions) run(cmd *cobra.Command) error {
+	if len(o.from) > 0 {
+		return o.runFrom(cmd)
+	}
 	if o.bucket != "" && o.dir != "" || o.bucket+o.dir == "" && !o.dryRun {
 		return command.UsageError("say where the objects go, with either --bucket or --dir; or list them with --dry-run")
 	}

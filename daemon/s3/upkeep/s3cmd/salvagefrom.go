@@ -1,0 +1,236 @@
+package s3cmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"weedd/daemon/admin"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/daemon/s3/upkeep/collector"
+	"weedd/volume"
+	"weedd/volume/base/vfs"
+	"weedd/volume/store/offline"
+)
+
+// This file is salvage --from: objects that lack blobs get them from volume files that no node serves.
+// The master accepts the bytes only if they have the object's digests (rule N12).
+
+// repairResult is the output of salvage --from --json. It has an entry for each object, or part of one, that lacked data.
+type repairResult struct {
+	Contents []repairedContent `json:"contents"`
+}
+
+type repairedContent struct {
+	Bucket  string             `json:"bucket"`
+	Key     string             `json:"key"`
+	Version metadata.VersionID `json:"version,omitempty"`
+	Part    int                `json:"part,omitempty"`
+	Error   string             `json:"error,omitempty"` // why it still lacks data
+}
+
+func (o *salvageOptions) runFrom(cmd *cobra.Command) error {
+	if o.bucket+o.dir != "" || o.dryRun || o.skipMissingKeys {
+		return command.UsageError("--from repairs objects in their place, so give none of --bucket, --dir, --dry-run and --skip-missing-keys")
+	}
+	r := &repair{fs: command.EnvOf(cmd.Context()).FS, picked: map[volume.ID][]*offline.Picked{}, missing: map[volume.FileID]bool{}}
+	defer r.close()
+	if err := r.findVolumes(o.from); err != nil {
+		return command.UsageError("--from: %v", err)
+	}
+	var checked checkResult
+	result := repairResult{Contents: []repairedContent{}}
+	err := o.call(cmd, func(c *admin.Cluster) (err error) {
+		r.store = c.S3()
+		silent := checkOptions{common: common{json: true}}
+		if err := silent.walk(cmd, c, &checked); err != nil {
+			return err
+		}
+		return r.repairAll(cmd, checked.MissingBlobs, &result)
+	})
+	if err != nil {
+		return err
+	}
+	text, failures := result.text()
+	switch err := o.print(cmd, result, text); {
+	case err != nil:
+		return err
+	case failures > 0:
+		return command.WithExitCode(command.ExitProblems, errors.New("some objects still lack data; weedd status says what else may have it; "+
+			"if that is on several hosts, copy the directories to one, and give --from for each"))
+	case len(checked.Skipped) > 0:
+		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s had to be skipped; see weedd status", volume.Count(len(checked.Skipped), "volume")))
+	}
+	return nil
+}
+
+func (r repairResult) text() (_ string, failures int) {
+	var b strings.Builder
+	for _, c := range r.Contents {
+		line := "repaired: " + c.Bucket + "/" + c.Key
+		if c.Error != "" {
+			line = "not " + line + ": " + c.Error
+			failures++
+		}
+		fmt.Fprintln(&b, command.EscapeLine(line))
+	}
+	fmt.Fprintf(&b, "repaired %d of %d objects and parts that lacked data\n", len(r.Contents)-failures, len(r.Contents))
+	return b.String(), failures
+}
+
+// repair is one run of salvage --from.
+type repair struct {
+	fs      vfs.FS
+	store   admincall.Client
+	volumes []offline.Found
+	picked  map[volume.ID][]*offline.Picked
+	missing map[volume.FileID]bool
+}
+
+func (r *repair) findVolumes(dirs []string) error {
+	for _, dir := range dirs {
+		found, err := offline.Find(r.fs, dir)
+		found = slices.DeleteFunc(found, func(f offline.Found) bool { return !volume.IsReserved(f.Collection) })
+		if err != nil {
+			return err
+		}
+		if len(found) == 0 {
+			return fmt.Errorf("%s has no volume of S3; name a directory in cut/ or aside/", dir)
+		}
+		r.volumes = append(r.volumes, found...)
+	}
+	return nil
+}
+
+func (r *repair) close() {
+	for _, copies := range r.picked {
+		for _, p := range copies {
+			_ = p.Close() // it was only read
+		}
+	}
+}
+
+// repairAll adds each content with a missing blob to the result.
+func (r *repair) repairAll(cmd *cobra.Command, missing []collector.Missing, result *repairResult) error {
+	ctx := cmd.Context()
+	contents, err := r.findContents(ctx, missing)
+	if err == nil {
+		err = r.openVolumes(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	progress := command.NewProgress(cmd.ErrOrStderr(), "repairing", int64(len(contents)), false)
+	defer progress.Done()
+	for _, id := range contents {
+		answer, err := r.store.Ask(ctx, metadata.Query{GetContent: &id})
+		if admincall.UnlessGarbage(err) != nil {
+			return err
+		}
+		if c := answer.Content; c != nil {
+			outcome := repairedContent{Bucket: c.Bucket, Key: c.Key, Version: c.Version, Part: c.Part.Number}
+			if err := r.repairOne(ctx, id, c); err != nil {
+				outcome.Error = err.Error()
+			}
+			result.Contents = append(result.Contents, outcome)
+		}
+		progress.Add(1)
+	}
+	return ctx.Err()
+}
+
+// findContents notes the missing blobs, and returns the contents that have them.
+func (r *repair) findContents(ctx context.Context, missing []collector.Missing) (contents []metadata.ContentID, _ error) {
+	for _, m := range missing {
+		id, err := volume.ParseFileID(m.Blob)
+		if err != nil {
+			return nil, err
+		}
+		r.missing[id] = true
+		before := volume.FileID{Volume: id.Volume, Key: id.Key - 1}
+		answer, err := r.store.Ask(ctx, metadata.Query{BlobRows: &metadata.BlobRows{After: before, Limit: 1}})
+		if err != nil {
+			return nil, err
+		}
+		if rows := answer.BlobRows; len(rows) > 0 && rows[0].Blob.ID == id { // otherwise it was collected meanwhile
+			contents = append(contents, rows[0].Content)
+		}
+	}
+	slices.Sort(contents)
+	return slices.Compact(contents), nil
+}
+
+func (r *repair) openVolumes(ctx context.Context) error {
+	for _, f := range r.volumes {
+		keys := map[volume.Key]bool{}
+		for id := range r.missing {
+			if id.Volume == f.ID {
+				keys[id.Key] = true
+			}
+		}
+		p, err := offline.OpenPicked(ctx, r.fs, f, keys)
+		if err != nil {
+			return fmt.Errorf("read %s: %w", f.Path(), err)
+		}
+		r.picked[f.ID] = append(r.picked[f.ID], p)
+	}
+	return nil
+}
+
+// repairOne sends all bytes of a content to a master. It first looks for the missing ones, so that nothing is stored in vain.
+func (r *repair) repairOne(ctx context.Context, id metadata.ContentID, c *metadata.ReferencedContent) error {
+	for _, b := range c.Blobs {
+		if _, err := r.readMissing(b); err != nil {
+			return err
+		}
+	}
+	in, out := io.Pipe()
+	var reading errgroup.Group
+	reading.Go(func() error { return out.CloseWithError(r.copyBlobs(ctx, out, c.Blobs)) })
+	defer reading.Wait()
+	defer in.Close()
+	return r.store.Write(ctx, metadata.Command{SwapBlobs: &metadata.SwapBlobs{Old: id}}, in, c.Part.Size)
+}
+
+// copyBlobs writes the plain bytes of blobs to w.
+func (r *repair) copyBlobs(ctx context.Context, w io.Writer, blobs []metadata.Blob) error {
+	for _, b := range blobs {
+		stored, err := r.readMissing(b)
+		switch {
+		case err != nil:
+		case stored == nil:
+			err = r.store.Read(ctx, w, []metadata.Blob{b})
+		case b.IsSealed():
+			err = r.store.Decrypt(ctx, w, b, stored)
+		default:
+			_, err = w.Write(stored)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readMissing returns a blob as it was stored, or nil if the store still has it.
+func (r *repair) readMissing(b metadata.Blob) ([]byte, error) {
+	if !r.missing[b.ID] {
+		return nil, nil
+	}
+	for _, p := range r.picked[b.ID.Volume] {
+		if n, err := p.Read(b.ID); err == nil {
+			defer n.Release()
+			return bytes.Clone(n.Data), nil
+		}
+	}
+	return nil, fmt.Errorf("these directories have no intact blob %s", b.ID)
+}
