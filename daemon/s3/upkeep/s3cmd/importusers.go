@@ -141,6 +141,7 @@ func (r *importRun) readUsers(ctx context.Context) (*minioiam.Export, error) {
 }
 
 func (r *importRun) applyUsers(ctx context.Context, users *minioiam.Export, o minioiam.Options) (result minioiam.Result, err error) {
+	o.ReviewsLate = r.fetchUsers
 	err = s3import.Repeat(ctx, func() error {
 		if o.Source, err = r.importedFrom(ctx); err != nil {
 			return err

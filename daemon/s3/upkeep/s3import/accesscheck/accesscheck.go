@@ -142,7 +142,7 @@ func (c Comparison) causeOfNewAccess(ctx context.Context, who *caller, bucket *m
 	}
 	switch {
 	case who.isChangedFor(bucket.Name):
-		return "the key was enabled, or has got other rights, in weedd", nil
+		return "the key is enabled only in weedd, or has other rights there", nil
 	case who.ID == "" && minioiam.DependsOnConnection(bucket.Policy), who.dependsOnConnection():
 		return "a policy tests the address or TLS, and this host reaches the two stores in different ways", nil
 	}

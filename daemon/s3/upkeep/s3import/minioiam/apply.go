@@ -61,6 +61,8 @@ func (r Result) Changes() (sentences []string) {
 		switch isChanged := slices.Contains(r.changed, k.Name); {
 		case isChanged && k.Outcome == Gone:
 			sentences = append(sentences, fmt.Sprintf("key %s is gone at the source", k.Name))
+		case isChanged && k.Outcome == Disabled:
+			sentences = append(sentences, fmt.Sprintf("key %s is new or has changed at the source, or was removed here; an import adds it only disabled, for review", k.Name))
 		case isChanged:
 			sentences = append(sentences, fmt.Sprintf("key %s is new or has changed at the source", k.Name))
 		}
@@ -74,6 +76,8 @@ type Options struct {
 	DryRun bool
 	// Follow also updates the keys that came from Source, and disables those that the export lacks. It spares edited keys.
 	Follow bool
+	// ReviewsLate adds keys only for review once a bucket of Source is finished, since the operator may have removed them here.
+	ReviewsLate bool
 }
 
 // Apply adds the keys that are missing, each in one step. It is safe to repeat. store must have an admin's rights.
@@ -98,6 +102,7 @@ type run struct {
 	present      map[string]metadata.Key // by name
 	holders      map[string]string       // the name of the key of each access key
 	isOnlySource bool                    // buckets have come from Source, and from no other
+	hasFinished  bool                    // the import of one of them is finished
 	result       Result
 }
 
@@ -120,6 +125,7 @@ func (r *run) readBuckets(ctx context.Context) error {
 		}
 		for _, b := range answer.Buckets {
 			first[b.Import.Source], page.After = cmp.Or(first[b.Import.Source], b.Name), b.Name
+			r.hasFinished = r.hasFinished || b.Import.Source == r.Source && !b.Import.IsOpen()
 		}
 		more = answer.More
 	}
@@ -214,7 +220,11 @@ func (r *run) apply(ctx context.Context, planned plannedKey) (Key, error) {
 				"If that is no longer needed there, remove it with weedd s3 key access remove, and repeat the import.", other, a.ID)}}, nil
 		}
 	}
-	if _, exists := r.present[name]; exists {
+	stored, exists := r.present[name]
+	if tagOf(stored, stateTag) == lateReview || !exists && r.ReviewsLate && r.hasFinished {
+		planned = planned.asLate()
+	}
+	if exists {
 		return r.update(ctx, planned)
 	}
 	if len(r.present) >= metadata.MaxKeys {
@@ -225,6 +235,17 @@ func (r *run) apply(ctx context.Context, planned plannedKey) (Key, error) {
 		return r.update(ctx, planned)
 	}
 	return planned.reportAs(Added), err
+}
+
+// asLate returns the plan for a key that weedd lacks after a finish. One that is disabled anyway stays as it is.
+func (p plannedKey) asLate() plannedKey {
+	if p.state != enabled {
+		return p
+	}
+	p.state, p.Key.Disabled = lateReview, true
+	p.notes = append(slices.Clone(p.notes), "weedd lacked it after a finish, so it may have been removed here on purpose, and is disabled for review. "+
+		"If its secrets are to work: weedd s3 key enable "+p.Key.Name, "If not, disable it at MinIO too, and repeat the import with --users.")
+	return p
 }
 
 // reportAs returns the report of a key that is stored as planned.
@@ -249,7 +270,7 @@ func (r *run) update(ctx context.Context, planned plannedKey) (Key, error) {
 		return planned.reportAs(Updated), r.put(ctx, planned.PutKey, planned.state, &stored.Key)
 	case difference != "":
 		return Key{stored.Name, Exists, []string{fmt.Sprintf("A key of this name exists with %s, and stays as it is. "+
-			"To replace it, run weedd s3 key remove %s, and repeat the import.", difference, stored.Name)}}, nil
+			"If you have changed or revoked it here, leave it so. Only if the source's secrets and rights are to hold again, run weedd s3 key remove %s, and repeat the import.", difference, stored.Name)}}, nil
 	case r.Follow && len(stored.Tags) == 0: // 0.5.0 has imported it, and from now on it follows
 		err = r.put(ctx, metadata.PutKey{Key: stored.Key, Policies: stored.policies}, planned.state, &stored.Key)
 	}

@@ -34,7 +34,7 @@ func (l *lab) export(changed files) *Export {
 func (l *lab) follow(e *Export, want string) {
 	l.Helper()
 	for _, dryRun := range []bool{true, false} {
-		result, err := e.Apply(l.Context(), l, Options{Source: source, Follow: true, DryRun: dryRun})
+		result, err := e.Apply(l.Context(), l, Options{Source: source, Follow: true, ReviewsLate: true, DryRun: dryRun})
 		l.check(err)
 		var got []string
 		for _, k := range result.Keys {
@@ -107,6 +107,26 @@ func TestAReviewLastsUntilItsReasonsChange(t *testing.T) {
 	l.enable("job")
 	l.follow(l.export(files{}), "job gone, u unchanged")
 	l.expect("job", "!GetObject photos/a")
+}
+
+func TestAKeyThatIsRemovedAfterAFinishReturnsOnlyForReview(t *testing.T) {
+	l := newLab(t)
+	e, bucket := l.export(files{}), metadata.BucketRef{Name: "moved"}
+	created, err := l.Do(t.Context(), metadata.Command{Caller: admin, Bucket: bucket, CreateBucket: &metadata.CreateBucket{Import: metadata.ImportMark{Source: source}}})
+	l.check(err)
+	l.follow(e, "u added")
+	bucket.ID = created.Bucket
+	l.do(metadata.Command{Bucket: bucket, Revised: true, Import: &metadata.Import{Step: metadata.FinishImport, Source: source}})
+	l.follow(e, "u unchanged")
+	l.do(metadata.Command{DeleteKey: new("u")})
+	for range 2 {
+		l.follow(e, "u disabled")
+		if got := l.workingSecrets(); got != "" {
+			t.Fatalf("these secrets work: %s", got)
+		}
+	}
+	l.enable("u")
+	l.follow(e, "u unchanged")
 }
 
 func TestAReviewEndsWhenTheUserIsDisabledAtTheSource(t *testing.T) {

@@ -20,6 +20,8 @@ const (
 	enabled  = "enabled"
 	disabled = "disabled"
 	inReview = "review "
+
+	lateReview = inReview + "late" // see Options.ReviewsLate
 )
 
 // storedKey is a key of the store, without its secrets.
