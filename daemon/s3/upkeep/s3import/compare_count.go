@@ -80,7 +80,7 @@ func (u *usage) check(b *Bucket, known census) Check {
 		c.Outcome, c.AllowsFinish = Differs, true // the count may only lag
 		b.surplus = c.Detail
 		c.Detail += ". If the others were deleted or overwritten since, --compare holds once MinIO has counted again. " +
-			"Otherwise no listing shows them, as for keys below p/ while an object p exists. Before the finish, --keys FILE brings such keys"
+			"Otherwise no listing shows them, as for keys below p/ while p is or was an object. Before the finish, --keys FILE brings such keys"
 	case theirs != ours || known.hasNewer:
 		c.Detail += ", but the bucket has changed since" + later
 	default:

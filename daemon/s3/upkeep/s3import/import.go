@@ -334,7 +334,7 @@ func (m *Import) Notes() []Note {
 	if m.isMinIO {
 		notes = append(notes, Note{"later buckets", "In a bucket that a client creates here, an ACL can make an upload public, unless you set s3.like_minio."})
 		notes = append(notes, Note{"server", "MinIO's own settings are not read. For MINIO_DOMAIN, set s3.domains."})
-		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while an object p exists, so such keys come only with --keys FILE. " +
+		return append(notes, Note{"hidden keys", "MinIO lists no key below p/ while p is an object, or was one in a bucket with versioning. Such keys come only with --keys FILE, and IMPORT.md has a command that finds them on a drive of MinIO. " +
 			"The check \"count\" finds them only once MinIO has counted them, which can take days, and with several drives may never happen; see limit 24 in LIMITS.md."})
 	}
 	return append(notes, Note{"objects", "The ACLs of objects are not read. All objects become private, unless a policy says otherwise."},
