@@ -197,3 +197,22 @@ func TestABucketLikeMinIOIgnoresAnACLThatIsNotSigned(t *testing.T) {
 	send("PUT /bucket/a", "X-Amz-Acl").fails(s3error.AccessDenied)
 	l.anonymous.send("GET /bucket/a", "").is(403)
 }
+
+func TestAFormWithoutATypeGetsThatOfItsKeyInABucketLikeMinIO(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	for _, c := range []struct {
+		isMarked        bool
+		key, sent, want string
+	}{
+		{true, "a.png", "", "image/png"},
+		{true, "a.png", "text/plain", "text/plain"},
+		{true, "a", "", "application/octet-stream"},
+		{false, "a.png", "", "binary/octet-stream"},
+	} {
+		l.likeMinIO(c.isMarked).ann.postFields("", map[string]string{"key": c.key, "Content-Type": c.sent}).is(204)
+		if got := l.ann.send("GET /bucket/"+c.key, "").Header().Get("Content-Type"); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

@@ -2,8 +2,10 @@ package objects
 
 import (
 	"cmp"
+	"mime"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -61,18 +63,24 @@ func (h *Handlers) parseFormPut(r *s3request.Request, fields http.Header) (putRe
 	return put, s3rules.CheckTags(put.Meta.Tags, s3rules.MaxObjectTags)
 }
 
-// headersOfForm returns the headers that the fields stand for. A bucket like MinIO ignores their ACL.
+// headersOfForm returns the headers that the fields stand for. A bucket like MinIO ignores their ACL, and takes a
+// missing type from the key's extension.
 func (h *Handlers) headersOfForm(r *s3request.Request, fields http.Header) (http.Header, error) {
 	header := fields.Clone()
 	header.Set("X-Amz-Acl", formACL(fields))
-	if !s3request.HasSharingACL(header) {
+	lacksType := header.Get("Content-Type") == ""
+	if !s3request.HasSharingACL(header) && !lacksType {
 		return header, nil
 	}
 	b, err := r.PeekAt(h.metadata, r.Bucket)
-	if err == nil && b.LikeMinIO {
-		header = s3request.WithoutACL(header)
+	if err != nil || !b.LikeMinIO {
+		return header, err
 	}
-	return header, err
+	if lacksType {
+		withoutCharset, _, _ := strings.Cut(mime.TypeByExtension(path.Ext(fields.Get("Key"))), ";")
+		header.Set("Content-Type", cmp.Or(withoutCharset, "application/octet-stream"))
+	}
+	return s3request.WithoutACL(header), nil
 }
 
 func formACL(fields http.Header) string { return cmp.Or(fields.Get("Acl"), fields.Get("X-Amz-Acl")) }
