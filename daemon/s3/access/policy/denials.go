@@ -44,6 +44,9 @@ func PartialDenials(d Document, checkBucketName func(string) error) (warnings []
 		for _, resource := range s.missedResources(sample, checkBucketName) {
 			warnings = append(warnings, fmt.Sprintf("Policy %q: Statement %d denies nothing for %.100q: a bucket is %sBUCKET, and its objects are %[4]sBUCKET/*.", d.Name, i+1, arn+resource, arn))
 		}
+		if i := slices.IndexFunc(s.Resources.Members, hasSlashedKey); i >= 0 && !s.Resources.Not {
+			warnings = append(warnings, fmt.Sprintf("Policy %q: The denial of %.100q matches nothing in a bucket like MinIO, which drops a key's leading slashes.", d.Name, arn+s.Resources.Members[i]))
+		}
 		if s.Actions.Not {
 			continue
 		}
@@ -169,12 +172,17 @@ func mayBeInBucket(pattern string, checkBucketName func(string) error) bool {
 func (p *Policy) SlashedDenial(bucket string) string {
 	for _, s := range p.Statements {
 		for _, resource := range s.Resources.Members {
-			name, key, _ := strings.Cut(resource, "/")
+			name, _, _ := strings.Cut(resource, "/")
 			isInBucket := matches(name, bucket) || strings.Contains(name, "${")
-			if s.Deny && isInBucket && strings.HasPrefix(key, "/") {
+			if s.Deny && isInBucket && hasSlashedKey(resource) {
 				return arn + resource
 			}
 		}
 	}
 	return ""
+}
+
+func hasSlashedKey(resource string) bool {
+	_, key, _ := strings.Cut(resource, "/")
+	return strings.HasPrefix(key, "/")
 }

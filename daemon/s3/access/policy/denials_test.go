@@ -43,3 +43,10 @@ func TestTheBucketThatADenialMissesIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestADenialOfKeysWithALeadingSlashGetsAWarning(t *testing.T) {
+	const text = `{"Statement": {"Effect": "Deny", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::home//secret/*"}}`
+	if warnings := PartialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil }); len(warnings) != 1 || !strings.Contains(warnings[0], "like MinIO") {
+		t.Error(warnings)
+	}
+}
