@@ -118,6 +118,9 @@ secrets, and keys that were left out are only reported.`,
   weedd restore /mnt/backup 3,01637037d6 -o cat.jpg`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.dir = args[0]
+			if i := slices.Index(opt.collections, volume.NoCollection); i >= 0 {
+				opt.collections[i] = ""
+			}
 			if err := opt.check(cmd, args[1:]); err != nil {
 				return command.WithExitCode(command.ExitUsage, err)
 			}
@@ -144,7 +147,7 @@ secrets, and keys that were left out are only reported.`,
 	opt.sealedOptions.addFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&opt.at, "at", "", "use the backup with this number, or the last by this time, date, or duration ago")
-	f.StringArrayVarP(&opt.collections, "collection", "c", nil, `restore only this collection; may be repeated; "" is the unnamed one`)
+	f.StringArrayVarP(&opt.collections, "collection", "c", nil, `restore only this collection; may be repeated; "(default)" or "" is the unnamed one`)
 	f.StringVarP(&opt.replication, "replication", "r", "", "give the restored volumes this replication, such as 001 (default: the backup's)")
 	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files and objects that have changed, and the settings of named buckets")
 	f.BoolVar(&opt.keys, "keys", false, "also restore the keys of S3 that the cluster lacks, even revoked ones")

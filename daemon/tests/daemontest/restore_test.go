@@ -361,6 +361,7 @@ func TestDeletedFilesReturnWhenTheyAreNamed(t *testing.T) {
 		d.deleteCollection("other")
 		d.run(3, "restore DIR "+other, "--at 2 --collection other")
 		d.run(0, "restore DIR --at 2 --collection other")
+		d.run(0, "restore DIR --collection (default)", `collection "": from backup 2`)
 		d.WantFiles(d.files)
 
 		d.change(brief, nil)
