@@ -132,7 +132,7 @@ func (c *check) hostDisks() {
 	case slices.Contains(c.Disks, ""):
 		c.complain("disks", "has an empty path")
 	case slices.ContainsFunc(paths, func(path string) bool { return strings.ContainsAny(path, "*?") }):
-		c.complain("disks", "a wildcard can only be a star at the end, as in /srv/weedd/disk*")
+		c.complain("disks", "a wildcard can only be a star at the end, as in /srv/weedd/disk*, and no disk's own name may have one")
 	case len(paths) < MinDisks && !hasStar:
 		c.complain("disks", "names %s, and surviving the loss of one takes %d; mirror two disks with ZFS or mdraid, and put data on the mirror", volume.Count(len(paths), "disk"), MinDisks)
 	case len(paths) > MaxDisks:
