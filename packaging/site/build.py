@@ -23,8 +23,9 @@ INDEX = ROOT / "daemon/docs/README.md"
 LINK = re.compile(r"\]\(([^)#:\s]+)[)#]")
 LIST_ITEM = re.compile(r"(\*|\d+\.) ")
 
-# Somebody who searches for a word most likely runs a store, so the internals rank lower.
-SEARCH_BOOSTS = {"guide": 2, "internals": 0.1}
+# Somebody who searches for a word most likely runs a store, so the internals rank lower. So do the long tables of
+# metrics, which have nearly every word. A page's name counts before its directory's.
+SEARCH_BOOSTS = {"EMERGENCIES.md": 4, "LIMITS.md": 2, "METRICS.md": 0.2, "guide": 2, "internals": 0.1}
 
 # Only these files name every setting and every alert, so the search needs them as pages.
 LISTINGS = {"All settings": "configs/default.toml", "All alerts": "packaging/prometheus/weedd.rules.yml"}
@@ -90,7 +91,8 @@ def copy_page(page: Path, docs: Path) -> None:
         copy.parent.mkdir(parents=True, exist_ok=True)
         if file.suffix != ".md":
             shutil.copyfile(file, copy)
-    header = f"---\nsearch: {{boost: {SEARCH_BOOSTS.get(page.parent.name, 1)}}}\n---\n"
+    boost = SEARCH_BOOSTS.get(page.name, SEARCH_BOOSTS.get(page.parent.name, 1))
+    header = f"---\nsearch: {{boost: {boost}}}\n---\n"
     text = LINK.sub(lambda link: without_dot(link[0]), with_lists_for_mkdocs(text))
     (docs / path_in_site(page)).write_text(header + text, encoding="utf-8")
 
