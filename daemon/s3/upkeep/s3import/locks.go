@@ -27,7 +27,7 @@ func (s *Locks) note(l metadata.Lock) {
 		s.LegalHolds++
 	}
 	until := l.Retention.Until
-	if until.IsZero() {
+	if until.Before(time.Now()) { // it has none, or that has ended
 		return
 	}
 	if until.After(s.RetainedUntil) {

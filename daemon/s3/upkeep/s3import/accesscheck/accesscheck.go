@@ -68,10 +68,13 @@ func (c Comparison) Run(ctx context.Context) (check s3import.Check, differences 
 	}
 	check.Name = Name
 	check.Detail = fmt.Sprintf("%s at both stores, without a key and with %s", volume.Count(sent, "read"), volume.Count(len(callers)-1, "access key"))
+	if len(callers) == 1 {
+		check.Detail = volume.Count(sent, "read") + " at both stores, but only without a key; the keys of MinIO's users are tried only with --users or --iam"
+	}
 	for _, d := range differences {
 		if d.IsNew && d.Cause == "" {
 			check.Differ("%v", d)
-			check.Detail = "weedd s3 explain names what admits a read here; remove that at the source, or disable the key here"
+			check.Detail = "repeat the import, in case the source has changed; if this stays, weedd s3 explain names what admits the read here; remove that at the source, or disable the key here"
 		}
 	}
 	check.End(err)

@@ -23,7 +23,7 @@ type Server struct {
 func (s Server) Fetch(ctx context.Context) (*Export, error) {
 	answer, err := s.Ask(ctx, "export-iam", nil)
 	if s3client.HasCode(err, "InternalError") {
-		return nil, fmt.Errorf("%w; MinIO fails like this while a policy has NotAction", err)
+		return nil, fmt.Errorf("%w; MinIO fails like this while a policy has NotAction, so write such a policy with Action there, or leave out the users", err)
 	}
 	if err != nil {
 		return nil, err
