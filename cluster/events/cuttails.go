@@ -23,7 +23,11 @@ func (l *Log) observeCutTails(n cluster.ViewNode) {
 				what = "records that the other copies lack were cut off, and are kept for a week"
 			}
 			what += "; unless files are missing, they were never acknowledged. "
-			note.What = fmt.Sprintf("%sSave them with %s, and delete them with rm -r %s, both on", what, t.ExportCommand(), volume.ShellQuote(t.Path))
+			repair := ""
+			if volume.IsReserved(t.Collection) {
+				repair = fmt.Sprintf("First give objects what they lack, with weedd s3 salvage --from %s, and go on only if that exits with 0. ", volume.ShellQuote(t.Path))
+			}
+			note.What = fmt.Sprintf("%s%sSave them with %s, and delete them with rm -r %s, all on", what, repair, t.ExportCommand(), volume.ShellQuote(t.Path))
 			if t.Lost {
 				note.Severity, note.What = cluster.SeverityWarn, what+"They could not be kept, because the disk was full on"
 			}

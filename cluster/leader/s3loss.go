@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -33,50 +34,34 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 		objects, surelyUnreadable, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
 	p = withFirstStep(p, "%s, which repairs them; or upload them again, or delete them; a replica gets them from its source by itself; only after that, accept the loss of the rest", v.Backup.RestoreAdvice("s3:// --repair"))
 	if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return len(n.Aside) > 0 }) {
-		p.First = "a copy that was set aside may have their bytes, so keep it, and see what this status says of it" + cluster.Then + p.First
+		p.First = "a copy that was set aside may have their bytes, so keep it, and see what this status says of it; weedd s3 salvage --from takes them from its directory" + cluster.Then + p.First
 	}
 	p.First = strings.Join(append(cutTailSteps(v), p.First), cluster.Then)
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
 }
 
-// maxNamedTails limits the folders in cut/ that the advice names.
-const maxNamedTails = 5
-
-// cutTailSteps says how to repair objects from the records of S3 that were cut off, the newest first.
-func cutTailSteps(v *cluster.View) []string {
-	type nodeTail struct {
-		volume.CutTail
-		node volume.NodeID
-	}
-	var tails []nodeTail
+// cutTailSteps says how to repair objects from the records of S3 that were cut off, with one command for each host.
+func cutTailSteps(v *cluster.View) (steps []string) {
+	var hosts []volume.NodeID // one node of each
+	dirs := map[volume.NodeID][]string{}
 	for _, n := range v.Nodes {
 		for _, t := range n.CutTails {
-			if n.Alive && !t.Lost && t.Collection == volume.ReservedCollection(v.S3.Store) {
-				tails = append(tails, nodeTail{t, n.ID})
+			if !n.Alive || t.Lost || t.Collection != volume.ReservedCollection(v.S3.Store) {
+				continue
 			}
+			if len(hosts) == 0 || dirs[n.ID] == nil && !v.IsOneHost() {
+				hosts = append(hosts, n.ID)
+			}
+			host := hosts[len(hosts)-1]
+			dirs[host] = append(dirs[host], volume.ShellQuote(path.Dir(t.Path)))
 		}
 	}
-	if len(tails) == 0 {
-		return nil
+	if len(hosts) > 0 {
+		steps = []string{"records that were cut off may have their bytes; use them now, since weedd may keep them only for a week"}
 	}
-	slices.SortStableFunc(tails, func(a, b nodeTail) int { return a.Compare(b.CutTail) })
-	var hosts []volume.NodeID // one node of each
-	commands := map[volume.NodeID]string{}
-	for _, t := range tails[:min(len(tails), maxNamedTails)] {
-		if v.IsOneHost() {
-			t.node = tails[0].node
-		}
-		if commands[t.node] == "" {
-			hosts, commands[t.node] = append(hosts, t.node), "weedd s3 salvage"
-		}
-		commands[t.node] += " --from " + volume.ShellQuote(t.Path)
-	}
-	steps := []string{"records that were cut off may have their bytes; use them now, since weedd keeps them only for a week, unless their directory ends in -kept"}
-	for _, node := range hosts {
-		steps = append(steps, fmt.Sprintf("run on the host of node %s: %s", node, commands[node]))
-	}
-	if more := len(tails) - maxNamedTails; more > 0 {
-		steps = append(steps, fmt.Sprintf("do the same for %d more, which weedd events --since 0 names", more))
+	for _, host := range hosts {
+		slices.Sort(dirs[host])
+		steps = append(steps, fmt.Sprintf("unless you have tried that, run on the host of node %s: weedd s3 salvage --from %s", host, strings.Join(slices.Compact(dirs[host]), " --from ")))
 	}
 	return steps
 }

@@ -2,33 +2,39 @@ package leader
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"weedd/cluster"
 	"weedd/volume"
 )
 
-func TestTheAdviceNamesOnlyTheNewestTailsThatMayHaveObjects(t *testing.T) {
+func TestTheAdviceNamesOnlyTailsThatMayHaveObjects(t *testing.T) {
 	const store = "0123456789abcdef"
-	tail := func(path string, at int64) volume.CutTail {
-		return volume.CutTail{Volume: 7, Collection: volume.ReservedCollection(store), Path: path, At: time.Unix(at, 0)}
+	tail := func(path string) volume.CutTail {
+		return volume.CutTail{Volume: 7, Collection: volume.ReservedCollection(store), Path: path}
 	}
-	ofFiles, lost := tail("/useless", 100), tail("/useless", 100)
+	ofFiles, lost := tail("/useless/0"), tail("/useless/0")
 	ofFiles.Collection, lost.Lost = "", true
-	up := cluster.ViewNode{Alive: true, CutTails: []volume.CutTail{ofFiles, lost}}
-	down := cluster.ViewNode{CutTails: []volume.CutTail{tail("/useless", 100)}}
+	up := cluster.ViewNode{Node: volume.Node{ID: "a", URL: "first:8080"}, Alive: true, CutTails: []volume.CutTail{ofFiles, lost}}
+	down := cluster.ViewNode{CutTails: []volume.CutTail{tail("/useless/0")}}
 	v := &cluster.View{Nodes: []cluster.ViewNode{up, down}, S3: &cluster.ViewS3{NamesState: cluster.NamesState{Store: store}}}
 	if steps := cutTailSteps(v); len(steps) > 0 {
 		t.Errorf("the steps are %q", steps)
 	}
-	for i := range int64(maxNamedTails + 2) {
-		v.Nodes[0].CutTails = append(v.Nodes[0].CutTails, tail(fmt.Sprint("/my disk/cut/", i), i))
+	for i := range 7 {
+		v.Nodes[0].CutTails = append(v.Nodes[0].CutTails, tail(fmt.Sprint("/my disk/cut/", i)))
 	}
-	advice := strings.Join(cutTailSteps(v), "\n")
-	if strings.Count(advice, "--from '/my disk/cut/") != maxNamedTails || strings.Contains(advice, "cut/1'") || !strings.Contains(advice, "2 more") {
-		t.Errorf("the advice is:\n%s", advice)
+	v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: "b"}, Alive: true, CutTails: []volume.CutTail{tail("/other/cut/0")}})
+	for url, want := range map[string][]string{
+		"first:8081":  {"node a: weedd s3 salvage --from '/my disk/cut' --from /other/cut"},
+		"second:8080": {"node a: weedd s3 salvage --from '/my disk/cut'", "node b: weedd s3 salvage --from /other/cut"},
+	} {
+		v.Nodes[2].URL = url
+		if steps := cutTailSteps(v); !slices.EqualFunc(steps[1:], want, strings.HasSuffix) {
+			t.Errorf("with %s, the steps are %q", url, steps)
+		}
 	}
 }
 

@@ -80,7 +80,8 @@ func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 				if advice == nil {
 					t.Fatal("the event has no advice")
 				}
-				d.awaitUnhealthy("weedd s3 salvage --from " + advice[2] + "\n")
+				d.awaitUnhealthy("weedd s3 salvage --from " + filepath.Dir(advice[2]) + "\n")
+				d.await("weedd events", 0, "weedd s3 salvage --from "+advice[2]+", and go on only if that exits with 0. Save them")
 				out, path := exportInto(t, t.TempDir(), advice[1])
 				if out.Exit != 1 || !strings.Contains(out.Stderr, "wrote 2 files") {
 					t.Errorf("%s: %+v", advice[1], out)
@@ -94,7 +95,12 @@ func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 				if events := d.await("weedd events", 0); len(cutEvent.FindAllString(events, -1)) != 1 {
 					t.Errorf("after a restart:\n%s", events)
 				}
-				d.want("weedd s3 salvage --from "+advice[2], 1, "repaired: photos/later", "not repaired: photos/damaged")
+				unpacked := t.TempDir()
+				d.want("weedd s3 salvage --from "+path, 2, "weedd volume import DIR "+path)
+				if out := daemontest.Command(t.Context(), cli.Env{}, "volume", "import", unpacked, path, "--volume", l.blobsOf("earlier")[0].ID.Volume.String()); out.Exit != 0 {
+					t.Fatalf("%+v", out)
+				}
+				d.want("weedd s3 salvage --from "+unpacked, 1, "repaired: photos/later", "not repaired: photos/damaged")
 				l.expect(gateway, "/later", later)
 				if err := os.RemoveAll(advice[2]); err != nil || len(daemontest.Glob("cut/*", n)) > 0 {
 					t.Errorf("the advice leaves %v: %v", daemontest.Glob("cut/*", n), err)
@@ -197,8 +203,8 @@ func TestObjectsThatARestoredHostHasCutOffComeBackAsAdvised(t *testing.T) {
 		var n *daemontest.Node
 		for i, key := range slices.Sorted(maps.Keys(objects)) {
 			n = loseToSnapshot(t, c, func() { l.must(gateway, http.MethodPut, "/"+key, objects[key]) })
-			l.Await("the status names each directory", func() error {
-				if _, out := d.try(wholeLine); len(advisedDir.FindAllString(out, -1)) != i+1 {
+			l.Await("the records are cut off, and the status says where", func() error {
+				if _, out := d.try(wholeLine); !advisedDir.MatchString(out) || len(daemontest.Glob("cut/*", l.Nodes...)) != i+1 {
 					return errors.New(out)
 				}
 				return nil

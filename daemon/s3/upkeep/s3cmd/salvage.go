@@ -61,7 +61,7 @@ again in a bucket, but written unencrypted into a directory. If
 "weedd s3 encryption reseal" has rewritten a version, it counts as uploaded at that time.
 
 With --from, the command instead repairs objects that have their metadata but lack data. It
-takes that from a directory in cut/ or aside/, which "weedd status" names.
+takes that from the directory cut or aside of a disk, which "weedd status" names.
 
 Run this command on a master's host, or on a host listed in access.admin.
 
@@ -70,7 +70,7 @@ no master could answer or the command line is wrong.`,
 		Example: `  weedd s3 salvage --dry-run
   weedd s3 salvage --bucket salvaged
   weedd s3 salvage --dir /mnt/usb/salvaged
-  weedd s3 salvage --from /srv/data/weedd/cut/DIRECTORY`,
+  weedd s3 salvage --from /srv/data/weedd/cut`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
 	}
 	o.addFlags(cmd)

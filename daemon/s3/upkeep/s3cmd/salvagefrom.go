@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -44,8 +46,10 @@ func (o *salvageOptions) runFrom(cmd *cobra.Command) error {
 	}
 	r := &repair{fs: command.EnvOf(cmd.Context()).FS, picked: map[volume.ID][]*offline.Picked{}, missing: map[volume.FileID]bool{}}
 	defer r.close()
-	if err := r.findVolumes(o.from); err != nil {
-		return command.UsageError("--from: %v", err)
+	for _, dir := range o.from {
+		if err := r.findVolumes(dir); err != nil {
+			return command.UsageError("--from: %v", err)
+		}
 	}
 	var checked checkResult
 	result := repairResult{Contents: []repairedContent{}}
@@ -77,6 +81,12 @@ func (r repairResult) text() (_ string, failures int) {
 	var b strings.Builder
 	for _, c := range r.Contents {
 		line := "repaired: " + c.Bucket + "/" + c.Key
+		if c.Version != "" {
+			line += ", version " + string(c.Version)
+		}
+		if c.Part > 0 {
+			line += fmt.Sprint(", part ", c.Part)
+		}
 		if c.Error != "" {
 			line = "not " + line + ": " + c.Error
 			failures++
@@ -96,17 +106,25 @@ type repair struct {
 	missing map[volume.FileID]bool
 }
 
-func (r *repair) findVolumes(dirs []string) error {
-	for _, dir := range dirs {
-		found, err := offline.Find(r.fs, dir)
-		found = slices.DeleteFunc(found, func(f offline.Found) bool { return !volume.IsReserved(f.Collection) })
-		if err != nil {
+// findVolumes adds the volumes of S3 in a directory, or in those directly below it.
+func (r *repair) findVolumes(dir string) error {
+	names, err := r.fs.ReadDir(dir)
+	if errors.Is(err, syscall.ENOTDIR) {
+		return fmt.Errorf("%s is no directory; put the files of an export into a new one first: mkdir DIR && weedd volume import DIR %s --volume N", dir, volume.ShellQuote(dir))
+	}
+	if err != nil {
+		return err
+	}
+	before := len(r.volumes)
+	for _, name := range append(names, ".") {
+		found, err := offline.Find(r.fs, filepath.Join(dir, name))
+		if err != nil && !errors.Is(err, syscall.ENOTDIR) {
 			return err
 		}
-		if len(found) == 0 {
-			return fmt.Errorf("%s has no volume of S3; name a directory in cut/ or aside/", dir)
-		}
-		r.volumes = append(r.volumes, found...)
+		r.volumes = append(r.volumes, slices.DeleteFunc(found, func(f offline.Found) bool { return !volume.IsReserved(f.Collection) })...)
+	}
+	if len(r.volumes) == before {
+		return fmt.Errorf("%s has no volume of S3; name the directory cut or aside of a disk", dir)
 	}
 	return nil
 }
@@ -137,7 +155,10 @@ func (r *repair) repairAll(cmd *cobra.Command, missing []collector.Missing, resu
 			return err
 		}
 		if c := answer.Content; c != nil {
-			outcome := repairedContent{Bucket: c.Bucket, Key: c.Key, Version: c.Version, Part: c.Part.Number}
+			outcome := repairedContent{Bucket: c.Bucket, Key: c.Key, Version: c.Version}
+			if c.Upload != "" {
+				outcome.Part = c.Part.Number
+			}
 			if err := r.repairOne(ctx, id, c); err != nil {
 				outcome.Error = err.Error()
 			}
@@ -176,6 +197,9 @@ func (r *repair) openVolumes(ctx context.Context) error {
 			if id.Volume == f.ID {
 				keys[id.Key] = true
 			}
+		}
+		if len(keys) == 0 {
+			continue
 		}
 		p, err := offline.OpenPicked(ctx, r.fs, f, keys)
 		if err != nil {
