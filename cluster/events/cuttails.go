@@ -22,7 +22,7 @@ func (l *Log) observeCutTails(n cluster.ViewNode) {
 			if t.Unshared {
 				what = "records that the other copies lack were cut off, and are kept for a week"
 			}
-			what += "; unless files are missing, they were never acknowledged. "
+			what += "; unless files are missing or outdated, or deleted ones are back, they were never acknowledged. "
 			repair := ""
 			if volume.IsReserved(t.Collection) {
 				repair = fmt.Sprintf("First give objects what they lack, with weedd s3 salvage --from %s, and go on only if that exits with 0. ", volume.ShellQuote(t.Path))

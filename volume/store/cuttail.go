@@ -36,7 +36,7 @@ func (r intactRecord) isIn(v *Volume) bool {
 	return err == nil && appended == r.appended
 }
 
-// findLastIntact searches from w.Pos on for records with data that pass their checks. Data can look like many
+// findLastIntact searches from w.Pos on for deletions and records with data that pass their checks. Data can look like many
 // long records, so it gives up once it has checked the length of the tail twice, and reports that there may be some.
 func findLastIntact(w *format.Walker) (last intactRecord, found bool, err error) {
 	const maxFields = 1 << 17 // more than a body has besides its data
@@ -47,10 +47,11 @@ func findLastIntact(w *format.Walker) (last intactRecord, found bool, err error)
 		}
 		size := needle.ParseHeader(b).Size
 		length, fields := needle.Length(size, needle.V3), int64(size)-int64(binary.BigEndian.Uint32(b[needle.HeaderSize:]))
-		if fields <= 0 || fields > maxFields || w.Pos+length > w.Size {
+		mayBeDeletion := size == 0 && needle.ParseHeader(b).Key != 0
+		if !mayBeDeletion && (fields <= 0 || fields > maxFields) || w.Pos+length > w.Size {
 			continue
 		}
-		budget -= length
+		budget -= int64(size)
 		if budget < 0 {
 			return intactRecord{}, true, nil
 		}
@@ -58,7 +59,7 @@ func findLastIntact(w *format.Walker) (last intactRecord, found bool, err error)
 		if err != nil {
 			return last, false, err
 		}
-		if w.Needle.DecodeStrict(rec) == nil {
+		if w.Needle.DecodeStrict(rec) == nil && (size > 0 || w.Needle.Tombstone && w.Needle.AppendedAt != 0) {
 			last, found = intactRecord{w.Pos, size, w.Needle.AppendedAt}, true
 			w.Pos += length - needle.Align
 		}

@@ -84,6 +84,8 @@ type exportReport struct {
 
 	Joined     int              `json:"joined"` // files in chunks that were added whole; not counted in Files and Bytes
 	Incomplete []incompleteFile `json:"incomplete"`
+
+	Deletions []string `json:"deletions,omitempty"` // the ids of the files that a tail in cut/ deletes
 }
 
 func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stderr io.Writer) error {
@@ -121,11 +123,22 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 		return err
 	})
 	bar.Done()
+	if err == nil && f.IsTail() && !volume.IsReserved(f.Collection) { // S3 sweeps its blobs by itself
+		err = report.addDeletions(ctx, fsys, f)
+	}
 	if err != nil {
 		return cannotWork(fmt.Errorf("export volume %d: %w", f.ID, command.EscapeError(err)))
 	}
 	report.Out = opt.out
 	return report.print(opt, stdout, stderr)
+}
+
+func (r *exportReport) addDeletions(ctx context.Context, fsys vfs.FS, f offline.Found) error {
+	ids, err := offline.ListDeletions(ctx, fsys, f)
+	for _, id := range ids {
+		r.Deletions = append(r.Deletions, id.String())
+	}
+	return err
 }
 
 // volumesIn returns a function that finds a volume in directories, which it lists once.
@@ -168,6 +181,9 @@ func (r exportReport) print(opt exportOptions, stdout, stderr io.Writer) error {
 		var b strings.Builder
 		fmt.Fprintf(&b, "wrote %s, %s, to %s\n", volume.Count(r.Files, "file"), command.FormatBytes(r.Bytes), r.Out)
 		r.printChunked(&b)
+		if len(r.Deletions) > 0 {
+			fmt.Fprintf(&b, "the records also delete %s, which may be served again; to repeat that: weedd rm %s\n", volume.Count(len(r.Deletions), "file"), strings.Join(r.Deletions, " "))
+		}
 		printFindings(&b, r.Problems)
 		_, err = io.WriteString(stderr, b.String())
 	}

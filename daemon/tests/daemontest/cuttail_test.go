@@ -129,6 +129,25 @@ func TestCutRecordsOfNoObjectOnlyMakeAnEvent(t *testing.T) {
 	})
 }
 
+func TestADeletionThatIsCutOffIsToldAndCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		l := startBlobLab(t, oneFullNode, singleCopies)
+		n, d, damaged := l.Nodes[0], s3Desk{l.Cluster}, l.bytes(100)
+		deleted := n.AwaitSubmit("", l.bytes(100))
+		id, _, _ := strings.Cut(deleted, ",")
+		cutPower := preparePowerCut(t, n, filepath.Join(n.Config.Volume.Disks[0].Path, id+".dat"))
+		n.MustSubmit("", damaged)
+		d.want("weedd rm "+deleted, 0)
+		cutPower(damaged)
+		n.Start()
+		advice := cutEvent.FindStringSubmatch(d.await("weedd events", 0, "deleted ones are back"))
+		if out, _ := exportInto(t, t.TempDir(), advice[1]); !strings.Contains(out.Stderr, "weedd rm "+deleted+"\n") {
+			t.Errorf("the export does not name the deletion: %+v", out)
+		}
+	})
+}
+
 func TestCutRecordsThatAnotherCopyHasLeaveNothingBehind(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {

@@ -1,13 +1,17 @@
 package offline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
+	"weedd/volume"
 	"weedd/volume/base/vfs"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
 )
 
@@ -53,7 +57,7 @@ func ReadFiles(ctx context.Context, fs vfs.FS, f Found, withDeleted bool, do fun
 		return do(sp.needle, isDeleted)
 	})
 	bad = append(check.Problems(), bad...)
-	if volumedir.IsTail(f.Base) { // it never has an index
+	if f.IsTail() { // it never has an index
 		bad = slices.DeleteFunc(bad, func(x Finding) bool { return x.isIndex })
 	}
 	if len(s.remoteKeys) > 0 { // files in shards on other nodes
@@ -63,3 +67,23 @@ func ReadFiles(ctx context.Context, fs vfs.FS, f Found, withDeleted bool, do fun
 	}
 	return bad, err
 }
+
+// ListDeletions returns the files whose last readable record deletes them. It is for a tail, which may lack their data.
+func ListDeletions(ctx context.Context, fs vfs.FS, f Found) ([]volume.FileID, error) {
+	deleted := map[volume.Key]volume.FileID{}
+	visit := func(_ *checker, sp *span, _ []format.Row) {
+		if n := sp.needle; n != nil && n.Tombstone {
+			deleted[n.Key] = volume.FileID{Volume: f.ID, Key: n.Key, Cookie: n.Cookie}
+		} else if n != nil {
+			delete(deleted, n.Key)
+		}
+	}
+	s, _, err := runChecker(ctx, fs, f, visit, func(int64) {})
+	if s != nil {
+		err = errors.Join(err, s.v.close())
+	}
+	return slices.SortedFunc(maps.Values(deleted), func(a, b volume.FileID) int { return cmp.Compare(a.Key, b.Key) }), err
+}
+
+// IsTail reports whether f is a part of a log that was cut off.
+func (f Found) IsTail() bool { return volumedir.IsTail(f.Base) }
