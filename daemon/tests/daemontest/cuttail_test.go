@@ -102,6 +102,8 @@ func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 				}
 				d.want("weedd s3 salvage --from "+unpacked, 1, "repaired: photos/later", "not repaired: photos/damaged")
 				l.expect(gateway, "/later", later)
+				d.want("weedd s3 check --accept-loss", 0)
+				d.want("weedd s3 salvage --from "+advice[2], 0, "not repaired: photos/damaged")
 				if err := os.RemoveAll(advice[2]); err != nil || len(daemontest.Glob("cut/*", n)) > 0 {
 					t.Errorf("the advice leaves %v: %v", daemontest.Glob("cut/*", n), err)
 				}

@@ -38,13 +38,15 @@ type repairedContent struct {
 	Version metadata.VersionID `json:"version,omitempty"`
 	Part    int                `json:"part,omitempty"`
 	Error   string             `json:"error,omitempty"` // why it still lacks data
+	// Accepted says that an operator has accepted the loss of all that it lacks, so an error leaves the exit code.
+	Accepted bool `json:"accepted,omitempty"`
 }
 
 func (o *salvageOptions) runFrom(cmd *cobra.Command) error {
 	if o.bucket+o.dir != "" || o.dryRun || o.skipMissingKeys {
 		return command.UsageError("--from repairs objects in their place, so give none of --bucket, --dir, --dry-run and --skip-missing-keys")
 	}
-	r := &repair{fs: command.EnvOf(cmd.Context()).FS, picked: map[volume.ID][]*offline.Picked{}, missing: map[volume.FileID]bool{}}
+	r := &repair{fs: command.EnvOf(cmd.Context()).FS, picked: map[volume.ID][]*offline.Picked{}, missing: map[volume.FileID]collector.Missing{}}
 	defer r.close()
 	for _, dir := range o.from {
 		if err := r.findVolumes(dir); err != nil {
@@ -64,21 +66,22 @@ func (o *salvageOptions) runFrom(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	text, failures := result.text()
-	switch err := o.print(cmd, result, text); {
+	isFailure := func(c repairedContent) bool { return c.Error != "" && !c.Accepted }
+	switch err := o.print(cmd, result, result.text()); {
 	case err != nil:
 		return err
-	case failures > 0:
-		return command.WithExitCode(command.ExitProblems, errors.New("some objects still lack data; weedd status says what else may have it; "+
-			"if that is on several hosts, copy the directories to one, and give --from for each"))
+	case slices.ContainsFunc(result.Contents, isFailure):
+		return command.WithExitCode(command.ExitProblems, errors.New("some objects still lack data; mend any cause above, such as a full disk, and run this again; "+
+			"weedd status says what else may have the data, and how to accept its loss; if it is on several hosts, copy the directories to one, and give --from for each"))
 	case len(checked.Skipped) > 0:
 		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s had to be skipped; see weedd status", volume.Count(len(checked.Skipped), "volume")))
 	}
 	return nil
 }
 
-func (r repairResult) text() (_ string, failures int) {
+func (r repairResult) text() string {
 	var b strings.Builder
+	failures := 0
 	for _, c := range r.Contents {
 		line := "repaired: " + c.Bucket + "/" + c.Key
 		if c.Version != "" {
@@ -94,7 +97,7 @@ func (r repairResult) text() (_ string, failures int) {
 		fmt.Fprintln(&b, command.EscapeLine(line))
 	}
 	fmt.Fprintf(&b, "repaired %d of %d objects and parts that lacked data\n", len(r.Contents)-failures, len(r.Contents))
-	return b.String(), failures
+	return b.String()
 }
 
 // repair is one run of salvage --from.
@@ -103,7 +106,7 @@ type repair struct {
 	store   admincall.Client
 	volumes []offline.Found
 	picked  map[volume.ID][]*offline.Picked
-	missing map[volume.FileID]bool
+	missing map[volume.FileID]collector.Missing
 }
 
 // findVolumes adds the volumes of S3 in a directory, or in those directly below it.
@@ -155,7 +158,7 @@ func (r *repair) repairAll(cmd *cobra.Command, missing []collector.Missing, resu
 			return err
 		}
 		if c := answer.Content; c != nil {
-			outcome := repairedContent{Bucket: c.Bucket, Key: c.Key, Version: c.Version}
+			outcome := repairedContent{Bucket: c.Bucket, Key: c.Key, Version: c.Version, Accepted: r.isAccepted(c.Blobs)}
 			if c.Upload != "" {
 				outcome.Part = c.Part.Number
 			}
@@ -169,6 +172,13 @@ func (r *repair) repairAll(cmd *cobra.Command, missing []collector.Missing, resu
 	return ctx.Err()
 }
 
+func (r *repair) isAccepted(blobs []metadata.Blob) bool {
+	return !slices.ContainsFunc(blobs, func(b metadata.Blob) bool {
+		m, isMissing := r.missing[b.ID]
+		return isMissing && !m.Accepted
+	})
+}
+
 // findContents notes the missing blobs, and returns the contents that have them.
 func (r *repair) findContents(ctx context.Context, missing []collector.Missing) (contents []metadata.ContentID, _ error) {
 	for _, m := range missing {
@@ -176,7 +186,7 @@ func (r *repair) findContents(ctx context.Context, missing []collector.Missing) 
 		if err != nil {
 			return nil, err
 		}
-		r.missing[id] = true
+		r.missing[id] = m
 		before := volume.FileID{Volume: id.Volume, Key: id.Key - 1}
 		answer, err := r.store.Ask(ctx, metadata.Query{BlobRows: &metadata.BlobRows{After: before, Limit: 1}})
 		if err != nil {
@@ -247,7 +257,7 @@ func (r *repair) copyBlobs(ctx context.Context, w io.Writer, blobs []metadata.Bl
 
 // readMissing returns a blob as it was stored, or nil if the store still has it.
 func (r *repair) readMissing(b metadata.Blob) ([]byte, error) {
-	if !r.missing[b.ID] {
+	if _, isMissing := r.missing[b.ID]; !isMissing {
 		return nil, nil
 	}
 	for _, p := range r.picked[b.ID.Volume] {
