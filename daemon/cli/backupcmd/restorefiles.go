@@ -130,6 +130,7 @@ func (r *filesReport) adviceFor(f restore.FileResult) string {
 		if !r.opt.overwrite {
 			return "--overwrite replaces files that have other content now"
 		}
+		return "if an id was issued again, the earlier file can still be fetched: weedd restore " + r.opt.quotedDir() + " ID -o FILE"
 	case restore.FileExpired:
 		return "the content of an expired file can still be fetched: weedd restore " + r.opt.quotedDir() + " ID -o FILE"
 	case restore.FileUnproven:
