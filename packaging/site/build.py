@@ -25,7 +25,7 @@ LIST_ITEM = re.compile(r"(\*|\d+\.) ")
 
 # Somebody who searches for a word most likely runs a store, so the internals rank lower. So do the long tables of
 # metrics, which have nearly every word. A page's name counts before its directory's.
-SEARCH_BOOSTS = {"EMERGENCIES.md": 4, "LIMITS.md": 2, "METRICS.md": 0.2, "guide": 2, "internals": 0.1}
+SEARCH_BOOSTS = {"EMERGENCIES.md": 4, "LIMITS.md": 2, "METRICS.md": 0.2, "guide": 2, "internals": 0.01}
 
 # Only these files name every setting and every alert, so the search needs them as pages.
 LISTINGS = {"All settings": "configs/default.toml", "All alerts": "packaging/prometheus/weedd.rules.yml"}
