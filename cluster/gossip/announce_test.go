@@ -26,3 +26,26 @@ func TestAChangeThatWasMissedIsAnnouncedAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestALeaveCountsAsPlannedWithoutAnEarlierAnnouncement(t *testing.T) {
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		a := open(t, Options{Net: host, Self: node(1)})
+		for _, isPlanned := range []bool{true, false} { // the farewell of the first process must not count for the second
+			b := open(t, Options{Net: host, Self: node(2)}, a)
+			sees(t, a, 1, 2)
+			if isPlanned {
+				if err := b.Leave(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := b.Close(); err != nil {
+				t.Fatal(err)
+			}
+			sees(t, a, 1)
+			if n, _ := a.Node(node(2).ID); n.Stopping != isPlanned {
+				t.Errorf("planned: %t, but the other node knows %+v", isPlanned, n)
+			}
+			time.Sleep(time.Second) // the next process has another start
+		}
+	})
+}

@@ -23,8 +23,27 @@ func (d delegate) NodeMeta(int) []byte {
 	return d.m.meta
 }
 
-// NotifyMsg implements memberlist.Delegate.
-func (delegate) NotifyMsg([]byte) {}
+// NotifyMsg implements memberlist.Delegate. The only message is that of Mesh.sayFarewell. It may arrive before or after
+// the news that its sender has left.
+func (d delegate) NotifyMsg(farewell []byte) {
+	var id cluster.NodeID
+	var started int64
+	if _, err := fmt.Sscan(string(farewell), &id, &started); err != nil {
+		return
+	}
+	m := d.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	node, isKnown := m.nodes[id]
+	if !isKnown {
+		return
+	}
+	m.farewells[id] = started
+	if !node.Alive {
+		node.Ready, node.Stopping = false, true
+		m.setLocked(node)
+	}
+}
 
 // GetBroadcasts implements memberlist.Delegate.
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
@@ -53,12 +72,15 @@ func (d delegate) recordMember(n *memberlist.Node, alive bool) {
 	if n.Name == string(m.self.ID) {
 		return // SetSelf keeps this node's own entry
 	}
-	node, _, err := decodeMeta(cluster.NodeID(n.Name), n.Address(), n.Meta)
+	node, started, err := decodeMeta(cluster.NodeID(n.Name), n.Address(), n.Meta)
 	if err != nil {
 		m.opts.Log.Warn("a gossip member with unreadable metadata is ignored", "peer", n.Address(), "err", err)
 		return
 	}
 	node.Alive = alive
+	if !alive && m.farewells[node.ID] == started {
+		node.Ready, node.Stopping = false, true
+	}
 	m.setLocked(node)
 }
 

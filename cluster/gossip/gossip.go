@@ -77,6 +77,7 @@ type Mesh struct {
 	meta           []byte
 	nodes          map[cluster.NodeID]cluster.Node // all ever seen by this process
 	sorted         []cluster.Node                  // the same, by id; nil until Watch needs them
+	farewells      map[cluster.NodeID]int64        // for each node, the start of its last process that has said farewell
 	changed        cluster.Signal
 	join           []string
 	trying         map[string]bool   // addresses to join that are being tried
@@ -113,7 +114,7 @@ func Open(o Options) (_ *Mesh, err error) {
 	m := &Mesh{opts: o, opened: time.Now(), duplicates: make(chan duplicate, 1), fatal: make(chan error, 1),
 		update: make(chan struct{}, 1), retry: make(chan struct{}, 1), slots: make(chan struct{}, maxConcurrentJoins),
 		trying: make(map[string]bool), own: make(map[string]bool), gossipByURL: make(map[string]string), loggedByURL: make(map[string]string),
-		nodes: make(map[cluster.NodeID]cluster.Node), self: o.Self, join: o.Join,
+		nodes: make(map[cluster.NodeID]cluster.Node), farewells: make(map[cluster.NodeID]int64), self: o.Self, join: o.Join,
 		wrongKey: &wrongKeyHosts{log: o.Log, seen: make(map[string]*wrongKeyHost)}}
 	cfg, err := m.config()
 	if err != nil {
@@ -287,8 +288,8 @@ func (m *Mesh) SetJoin(join []string) {
 	pace.Wake(m.retry)
 }
 
-// Leave announces that this node leaves, so that the others need not find out. It takes at most a
-// second, or until ctx ends. From then on this node looks dead to the others.
+// Leave announces that this node leaves as planned, so that the others need not find out. It takes at
+// most a second, or until ctx ends. From then on this node looks dead to the others, and Stopping.
 func (m *Mesh) Leave(ctx context.Context) error {
 	m.mu.Lock()
 	closed := m.closed
@@ -300,10 +301,22 @@ func (m *Mesh) Leave(ctx context.Context) error {
 	if d, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, max(time.Until(d), time.Millisecond))
 	}
+	m.sayFarewell()
 	if err := m.list.Leave(timeout); err != nil {
 		return fmt.Errorf("leave gossip: %w", err)
 	}
 	return nil
+}
+
+// sayFarewell tells each member directly that this process stops as planned. memberlist reports a node that has left
+// like one that has died, and it drops an announcement that arrives after that.
+func (m *Mesh) sayFarewell() {
+	farewell := fmt.Append(nil, m.opts.Self.ID, " ", m.started())
+	for _, n := range m.Members() {
+		if n.Alive && n.ID != m.opts.Self.ID {
+			_ = m.list.SendToAddress(memberlist.Address{Addr: n.Gossip, Name: string(n.ID)}, farewell) // it is only a hint
+		}
+	}
 }
 
 // Close ends the membership without an announcement. It must not run at the same time as Leave.
