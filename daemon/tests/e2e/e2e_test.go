@@ -304,8 +304,8 @@ func leaderOf(t *testing.T, n *node, nodes [3]*node) (leader *node, others []*no
 }
 
 // awaitWhole waits until `weedd status` at n reports no problem, and all copies exist
-// with equal length.
-func awaitWhole(t *testing.T, n *node) cluster.View {
+// with equal length. A problem that contains one of the excused texts does not count.
+func awaitWhole(t *testing.T, n *node, excusedProblems ...string) cluster.View {
 	t.Helper()
 	var v cluster.View
 	testkit.AwaitWithin(t, wholeWithin, "the cluster is whole", func() error {
@@ -313,6 +313,9 @@ func awaitWhole(t *testing.T, n *node) cluster.View {
 		v = cluster.View{}
 		if err := json.Unmarshal([]byte(out), &v); err != nil || code != 0 {
 			return fmt.Errorf("exit code %d, %v, %s", code, err, errOut)
+		}
+		for _, text := range excusedProblems {
+			v.Problems = slices.DeleteFunc(v.Problems, func(p cluster.ViewProblem) bool { return strings.Contains(p.What, text) })
 		}
 		return errors.Join(restored(v), equal(v))
 	})

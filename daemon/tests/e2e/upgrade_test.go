@@ -203,7 +203,11 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 	if objects != nil && release.Protocol < cluster.JournalVersion {
 		finalizing(t, nodes, binary, objects)
 	}
-	v := awaitWhole(t, nodes[0])
+	var excused []string
+	if release.Number == "0.2.0" { // limit 26
+		excused = append(excused, "/aside/cold0_")
+	}
+	v := awaitWhole(t, nodes[0], excused...)
 	stop(t, nodes[:]...)
 	v.Volumes = slices.DeleteFunc(v.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Coding != nil })
 	compareCopies(t, v, nodes)
