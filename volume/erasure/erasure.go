@@ -314,6 +314,9 @@ func (f *File) WriteAt([]byte, int64) (int, error) { return 0, errReadOnly }
 // Truncate fails.
 func (f *File) Truncate(int64) error { return errReadOnly }
 
+// WriteDirect fails.
+func (f *File) WriteDirect([]byte, int64) (int, error) { return 0, errReadOnly }
+
 // Punch fails.
 func (f *File) Punch(int64, int64) error { return errReadOnly }
 

@@ -65,7 +65,11 @@ func (v *Volume) appendParsed(records []byte, parse func([]byte, int64, uint64, 
 	}
 	v.dir.CountWrite(int64(len(records)))
 	v.dir.Writes.Begin()
-	_, err = v.dat().WriteAt(records, end)
+	if v.opts.Sync != SyncOS && vfs.FitsDirect(records, end) { // with sync "os" nothing is to wait for the disk
+		_, err = v.dat().WriteDirect(records, end)
+	} else {
+		_, err = v.dat().WriteAt(records, end)
+	}
 	v.dir.Writes.End()
 	if err != nil {
 		return v.handleAppendError(end, err)

@@ -37,13 +37,14 @@ type object struct {
 	uploaded chan struct{} // closed when its upload has ended; nil if it is from a listing
 }
 
-func (o *object) Size() (int64, error)               { return o.size, nil }
-func (o *object) Close() error                       { return nil }
-func (o *object) Sync() error                        { return nil }
-func (o *object) DropCache(_, _ int64)               {}
-func (o *object) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
-func (o *object) Truncate(int64) error               { return errors.ErrUnsupported }
-func (o *object) Punch(_, _ int64) error             { return errors.ErrUnsupported }
+func (o *object) Size() (int64, error)                   { return o.size, nil }
+func (o *object) Close() error                           { return nil }
+func (o *object) Sync() error                            { return nil }
+func (o *object) DropCache(_, _ int64)                   {}
+func (o *object) WriteAt([]byte, int64) (int, error)     { return 0, errors.ErrUnsupported }
+func (o *object) Truncate(int64) error                   { return errors.ErrUnsupported }
+func (o *object) WriteDirect([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
+func (o *object) Punch(_, _ int64) error                 { return errors.ErrUnsupported }
 
 // ReadAt returns io.EOF only at the size that the server has listed, and os.ErrNotExist only for NoSuchKey.
 func (o *object) ReadAt(p []byte, off int64) (n int, err error) {

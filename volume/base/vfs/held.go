@@ -283,9 +283,16 @@ func (f *TrackedFile) change(do func(File) error) error {
 }
 
 // WriteAt implements File.
-func (f *TrackedFile) WriteAt(p []byte, off int64) (n int, err error) {
+func (f *TrackedFile) WriteAt(p []byte, off int64) (int, error) { return f.write(File.WriteAt, p, off) }
+
+// WriteDirect implements File.
+func (f *TrackedFile) WriteDirect(p []byte, off int64) (int, error) {
+	return f.write(File.WriteDirect, p, off)
+}
+
+func (f *TrackedFile) write(method func(File, []byte, int64) (int, error), p []byte, off int64) (n int, err error) {
 	err = f.change(func(to File) error {
-		written, err := to.WriteAt(p, off)
+		written, err := method(to, p, off)
 		if to == f.current() {
 			n = written
 		}

@@ -207,6 +207,15 @@ func (f *limitedFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
+// WriteDirect implements File.
+func (f *limitedFile) WriteDirect(p []byte, off int64) (n int, err error) {
+	err = f.change(func() (err error) {
+		n, err = f.inner.WriteDirect(p, off)
+		return err
+	})
+	return n, err
+}
+
 // Truncate implements File.
 func (f *limitedFile) Truncate(size int64) error {
 	return f.change(func() error { return f.inner.Truncate(size) })

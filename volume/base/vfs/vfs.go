@@ -53,6 +53,9 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
+	// WriteDirect is WriteAt, but passes the page cache by if FitsDirect and the file system allow that. The bytes
+	// still need Sync.
+	WriteDirect(p []byte, off int64) (int, error)
 	Truncate(size int64) error
 	// Punch frees the disk space of the n bytes at off, which are no longer needed. What
 	// is read there from then on is undefined. The length of the file stays the same,

@@ -53,6 +53,9 @@ func (f *file) refused(err error) bool {
 	return err != nil && (f.closed || f.fs.crashed || !f.writable || f.fs.readOnlyLocked(f.path))
 }
 
+// WriteDirect is WriteAt: a disk may hold such bytes in its own cache.
+func (f *file) WriteDirect(p []byte, off int64) (int, error) { return f.WriteAt(p, off) }
+
 // WriteAt stores half of p if a fault hits it, and only what fits if the disk is full.
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()

@@ -135,6 +135,8 @@ func (f *mounted) Truncate(size int64) error {
 	return withPath(Truncate, f.whole, f.file.Truncate(size))
 }
 
+func (f *mounted) WriteDirect(p []byte, off int64) (int, error) { return f.WriteAt(p, off) }
+
 func (f *mounted) Punch(off, n int64) error { return withPath(Punch, f.whole, f.file.Punch(off, n)) }
 func (f *mounted) Sync() error              { return withPath(Sync, f.whole, f.file.Sync()) }
 func (f *mounted) Close() error             { return withPath("close", f.whole, f.file.Close()) }
