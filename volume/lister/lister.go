@@ -212,7 +212,7 @@ func (s *scan) describe(ctx context.Context, row reader.Row) (r record, err erro
 		}
 		defer s.large.Release(1)
 	}
-	r.pairs = bulk.Pairs{JSON: string(n.Pairs), AppendedAt: int64(n.AppendedAt)}
+	r.pairs = bulk.Pairs{JSON: string(n.UnpaddedPairs()), AppendedAt: int64(n.AppendedAt)}
 	r.file, r.chunks, err = Describe(s.id, n, data, s.reader.ExpiresAt(n))
 	return r, err
 }

@@ -1,7 +1,9 @@
 package needle
 
 import (
+	"bytes"
 	"math/bits"
+	"slices"
 	"sync/atomic"
 )
 
@@ -63,13 +65,14 @@ func NewFrame(n int64) (f *Frame, reused bool) {
 // MinPooled is the length from which Borrow takes a frame.
 const MinPooled = 256 << 10
 
-// Borrow returns n bytes of any content, and the frame in which they lie. That is nil if they are few.
+// Borrow returns n bytes of any content, and the frame in which they lie. That is nil if they are few. Otherwise they
+// begin at a page of memory, as direct I/O needs.
 func Borrow(n int) (*Frame, []byte) {
 	if n < MinPooled {
 		return nil, make([]byte, n)
 	}
 	f, _ := NewFrame(int64(n))
-	return f, f.Data()[:n]
+	return f, f.buf[:n:n]
 }
 
 // Retain keeps the data as it is until Release.
@@ -114,6 +117,21 @@ func (n *Needle) InFrame() bool {
 	f := n.Frame
 	return f.holds(n.Data) && n.RecordLength() <= int64(len(f.buf)) && !f.encoded.Load()
 }
+
+// Padded returns n with so many spaces after its pairs that its record, if it begins at offset, ends at a multiple of
+// block. Pairs are JSON, so the spaces mean nothing. It returns n itself if that has no pairs, or its frame no room.
+func (n *Needle) Padded(offset, block int64) *Needle {
+	spaces := (block - (offset+n.RecordLength())%block) % block
+	padded := *n
+	padded.Pairs = slices.Concat(n.Pairs, bytes.Repeat([]byte(" "), int(spaces)))
+	if !n.Has(FlagPairs) || len(padded.Pairs) > maxPairs || !padded.InFrame() {
+		return n
+	}
+	return &padded
+}
+
+// UnpaddedPairs returns the pairs without the spaces of Padded.
+func (n *Needle) UnpaddedPairs() []byte { return bytes.TrimRight(n.Pairs, " ") }
 
 // ClaimFrame returns an empty buffer for Append, in which the data of n is already in place.
 // It is valid until Release of n.Frame. It is nil if n has no frame, and from the second

@@ -5,6 +5,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/iolock"
+	"weedd/volume/base/vfs"
 	"weedd/volume/needle"
 )
 
@@ -86,7 +87,11 @@ func (e *encoder) encodeBatch(batch []*writeOp, buf []byte) (_ []byte, count int
 // encodePut appends the record of the upload o to buf, unless o needs none or a disk lacks the room, and sets the
 // result of o. If buf is empty and too small for the record, it returns another buffer in its place.
 func (e *encoder) encodePut(o *writeOp, buf []byte, now time.Time) []byte {
-	if !e.decidePut(o) || !e.copy.admit(o, int64(len(buf))+o.length) {
+	if !e.decidePut(o) {
+		return buf
+	}
+	e.padForDirectWrite(o)
+	if !e.copy.admit(o, int64(len(buf))+o.length) {
 		return buf
 	}
 	if len(buf) == 0 && o.length > int64(cap(buf)) {
@@ -106,6 +111,15 @@ func (e *encoder) encodePut(o *writeOp, buf []byte, now time.Time) []byte {
 	o.recordBytes = len(next) - len(buf)
 	o.res.put = volume.PutResult{Checksum: o.needle.Checksum, Size: int64(len(o.needle.Data))}
 	return next
+}
+
+// padForDirectWrite lets the record of a long blob of S3 end at a whole block. A run of such records then passes the
+// page cache by, on every copy. Other files are not padded, since clients get their pairs back.
+func (e *encoder) padForDirectWrite(o *writeOp) {
+	if o.inFrame && o.length >= vfs.MinDirect && volume.IsReserved(e.log.Spec().Collection) {
+		o.needle = o.needle.Padded(e.log.End(), vfs.DirectAlign)
+		o.length = o.needle.RecordLength()
+	}
 }
 
 // encodeDeletes decides for each file of o whether it is deleted, and appends a tombstone to

@@ -17,6 +17,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/testkit"
+	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
@@ -33,9 +34,10 @@ const patience = 20 * time.Second
 // cluster has the copies of volume 1 on a few nodes, on disks in memory, and a
 // leader that grants whatever it is asked.
 type cluster struct {
-	t       *testing.T
-	sent    atomic.Int64 // bytes of records between copies
-	batches atomic.Int64
+	t            *testing.T
+	sent         atomic.Int64 // bytes of records between copies
+	batches      atomic.Int64
+	longestBatch atomic.Int64
 
 	mu    sync.Mutex
 	entry volume.Entry
@@ -70,11 +72,15 @@ type hooked struct {
 	doubtful     atomic.Bool
 	syncs        atomic.Int64
 	appends      atomic.Int64
+	direct       atomic.Int64         // appends that were fit for direct I/O
 	appendedData atomic.Pointer[byte] // where the data of the last append began
 }
 
 func (l *hooked) Append(records []byte) error {
 	l.appends.Add(1)
+	if vfs.FitsDirect(records, l.End()) {
+		l.direct.Add(1)
+	}
 	if len(records) > needle.DataOffset {
 		l.appendedData.Store(&records[needle.DataOffset])
 	}
@@ -272,6 +278,9 @@ func (p *pipe) Send(m *replica.Message) error {
 	if m.Kind == replica.KindBatch {
 		p.c.batches.Add(1)
 		p.c.sent.Add(int64(len(m.Bytes)))
+		for longest := p.c.longestBatch.Load(); longest < int64(len(m.Bytes)); longest = p.c.longestBatch.Load() {
+			p.c.longestBatch.CompareAndSwap(longest, int64(len(m.Bytes)))
+		}
 	}
 	select {
 	case p.out <- m:

@@ -169,7 +169,7 @@ const (
 	// The next one may fail likewise and hand back, and each turn is a decision of the masters.
 	handOverPause     = 100 * time.Millisecond
 	commitNoticeDelay = 5 * time.Millisecond // an idle stream sends a new committed length after this delay
-	maxFrame          = 1 << 20              // bytes of records in one message
+	maxFrame          = 1 << 20              // bytes of records that are read back for one message
 	maxBatch          = 4 << 20              // bytes of records in one append
 	maxBatchOps       = 4096
 	maxUnsynced       = 32 << 20 // bytes of records that share a sync, if one batch does not hold them

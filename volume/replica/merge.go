@@ -65,7 +65,7 @@ func (r *Replica) appendMerged(o *writeOp, records []*needle.Needle) (err error)
 		o.refuse(fmt.Errorf("append: %w", err)) // registerOps passes this on, and notices if the log has failed
 	}
 	o.recordBytes, o.needsCommitted = len(buf), l.End()
-	if stillLeads := r.registerOps([]*writeOp{o}, l.End(), l.Durable()); stillLeads {
+	if stillLeads := r.registerOps([]*writeOp{o}, freshRecord{}, l.End(), l.Durable()); stillLeads {
 		r.syncLog()
 	}
 	return nil

@@ -67,7 +67,7 @@ func readStored(l Log, n *needle.Needle, row store.Row, now time.Time) (*needle.
 // sameFile reports whether old is n, apart from its date and TTL.
 func sameFile(old, n *needle.Needle) bool {
 	return old.Flags|needle.FlagTTL == n.Flags|needle.FlagTTL && bytes.Equal(old.Name, n.Name) &&
-		bytes.Equal(old.Mime, n.Mime) && bytes.Equal(old.Pairs, n.Pairs) && hasData(old, n.Data)
+		bytes.Equal(old.Mime, n.Mime) && bytes.Equal(old.UnpaddedPairs(), n.UnpaddedPairs()) && hasData(old, n.Data)
 }
 
 // hasData reports whether the file n has exactly this data. The data of a long file is compared as it is read from

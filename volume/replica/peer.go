@@ -37,12 +37,13 @@ type peer struct {
 	room           volume.Room // from there on, as it reported last
 	roomStatedAt   time.Time
 	sentSeq        uint64
-	sentCommitted  int64        // committed length last sent
-	catchUpSpan    *trace.Span  // the trace of sending the backlog; usually nil
-	lastMessageAt  atomic.Int64 // unix ns of the last message from it
-	unackedSince   time.Time    // when the oldest unacknowledged message was sent; zero if there is none
-	deliveredAt    time.Time    // when the link was last seen opening, or delivering what was sent
-	progressedAt   time.Time    // when it last acknowledged something, or its disk was seen working; see ProgressLink
+	sentCommitted  int64         // committed length last sent
+	catchUpSpan    *trace.Span   // the trace of sending the backlog; usually nil
+	lastMessageAt  atomic.Int64  // unix ns of the last message from it
+	unackedSince   time.Time     // when the oldest unacknowledged message was sent; zero if there is none
+	deliveredAt    time.Time     // when the link was last seen opening, or delivering what was sent
+	progressedAt   time.Time     // when it last acknowledged something, or its disk was seen working; see ProgressLink
+	fresh          []freshRecord // of this stream, that are still to be sent
 
 	// For rule R32, see damage.go.
 	needsPieces       bool  // another piece follows the one that is being sent
@@ -183,7 +184,7 @@ func (p *peer) runLink(ctx context.Context, dialIsProgress bool) (err error) {
 	if p.link == link {
 		r.core.Detached(p.holder, p.stream)
 		p.endCatchUpSpanLocked(errLinkEnded)
-		p.link, p.attached = nil, false
+		p.link, p.attached, p.fresh = nil, false, nil
 		if p.ackedOnLink { // a link without any acknowledgement does not restart the peer's timeout
 			p.detachedAt = time.Now()
 		}
@@ -300,6 +301,13 @@ func (p *peer) nextMessage() (m *Message, commitUnsent bool, err error) {
 	if from < p.pieceEnd {
 		read, end = r.opts.Log.ReadPastErrors, min(end, p.pieceEnd)
 	}
+	if len(p.fresh) > 0 && p.fresh[0].offset == from {
+		defer r.mu.Unlock()
+		return p.nextFreshBatchLocked(), false, nil
+	}
+	if len(p.fresh) > 0 {
+		end = min(end, p.fresh[0].offset)
+	}
 	r.mu.Unlock()
 	if beginsPiece {
 		m, err = p.announcePiece(stream, from)
@@ -338,7 +346,7 @@ func (p *peer) helloLocked(core *Core) *Message {
 		return nil
 	}
 	hello.Timed, hello.AsksRoom = trace.On(), true
-	p.stream, p.epoch, p.attached = stream, core.Epoch(), false
+	p.stream, p.epoch, p.attached, p.fresh = stream, core.Epoch(), false, nil
 	p.unackedSince = time.Now()
 	p.sentSeq = 0 // a batch that carried a barrier may have been lost with the previous link
 	return &hello

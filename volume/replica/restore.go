@@ -117,7 +117,7 @@ func (rs *Restorer) tryAppend(records []byte) (retry bool, err error) {
 	if appendErr != nil {
 		o.refuse(appendErr) // it is registered all the same, which fails the copy if the log has failed
 	}
-	r.registerOps([]*writeOp{o}, l.End(), l.Durable())
+	r.registerOps([]*writeOp{o}, freshRecord{}, l.End(), l.Durable())
 	rs.startSync()
 	if appendErr != nil {
 		return false, appendErr

@@ -109,7 +109,7 @@ func errHandingOver(id volume.ID) error {
 // registerOps reports the new end of the log to the core, and makes each op wait for what its
 // result depends on: the commit of its record, or else a barrier. Refused ops finish at once.
 // It returns false if this copy has lost the lead.
-func (r *Replica) registerOps(ops []*writeOp, end, durable int64) bool {
+func (r *Replica) registerOps(ops []*writeOp, fresh freshRecord, end, durable int64) bool {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -117,6 +117,7 @@ func (r *Replica) registerOps(ops []*writeOp, end, durable int64) bool {
 		r.failLocked(err)
 	}
 	r.core.Appended(end)
+	r.offerFreshLocked(fresh)
 	// A primary that is between two epochs of its own still counts as leading: it will commit these records in the next.
 	stillLeads := r.core.writesMayWait && !r.closed
 	for _, o := range ops {

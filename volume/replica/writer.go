@@ -169,19 +169,21 @@ func (w *writer) appendOps(batch []*writeOp, duringSync bool) (rest []*writeOp) 
 	buf, count := w.encoder.encodeBatch(batch, buf[:0])
 	ops := batch[:count]
 	before := l.End()
+	fresh := freshRecord{offset: before, bytes: buf, frame: w.encoder.frame}
+	defer w.encoder.releaseBatch()
 	if len(buf) > 0 {
 		w.copy.disk.add(len(buf))
 		if err := l.Append(buf); err != nil {
+			fresh = freshRecord{}
 			w.appendEach(ops, buf, err) // retries the records singly, or refuses their ops
 		}
 	}
 	pooled.Release()
-	w.encoder.releaseBatch()
 	end, durable := l.End(), l.Durable()
 	if end > before && !duringSync { // a concurrent fsync could make the append look durable by itself
 		w.appendsAreDurable.Store(durable >= end)
 	}
-	if stillLeads := w.copy.registerOps(ops, end, durable); stillLeads && durable < end {
+	if stillLeads := w.copy.registerOps(ops, fresh, end, durable); stillLeads && durable < end {
 		w.unsynced = true
 	}
 	return batch[count:]

@@ -163,7 +163,7 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 			}))
 			serves(t, n, nodes)
 			if objects != nil {
-				objects.addVersion(t, n, 1000)
+				objects.addVersion(t, n, []int{1000, 5 << 20}[i%2]) // the long one has padded records, and takes a bypass between new nodes
 				objects.check(t, n)
 			}
 			if objects != nil && to.binary == binary && i == 0 { // the refusals must also leave a downgrade possible
