@@ -43,6 +43,7 @@ import (
 	"weedd/daemon/internalnet"
 	"weedd/daemon/s3/access/issuer"
 	"weedd/volume"
+	"weedd/volume/base/bypass"
 	"weedd/volume/base/membudget"
 	"weedd/volume/base/trace"
 	"weedd/volume/base/vfs"
@@ -104,28 +105,29 @@ type Daemon struct {
 	log     *slog.Logger
 	closers closeStack
 
-	dir     *datadir.Dir
-	clock   *clock.Clock // the masters' time
-	key     internalnet.Key
-	trust   *internalnet.Trust
-	port    *internalnet.Port
-	sockets internalnet.LocalSockets
-	pool    *internalnet.Pool
-	mesh    *gossip.Mesh
-	rpc     *grpc.Server
-	client  *masterpeer.Client // to the leading master
-	nodes   *internalnet.Nodes // to all nodes
-	catchUp *catchUpCheck
-	metrics *prometheus.Registry
-	history *web.TrafficHistory
-	tracer  *trace.Tracer // nil without tracing
-	access  access.Rules
-	conns   *front.Limit
-	certs   *certs.Set
-	master  *masterRole // nil without the role
-	volume  *volumeRole // nil without the role
-	s3      *s3Port     // nil without the section
-	issuers *issuer.Set // nil without the master role
+	dir      *datadir.Dir
+	clock    *clock.Clock // the masters' time
+	key      internalnet.Key
+	trust    *internalnet.Trust
+	port     *internalnet.Port
+	sockets  internalnet.LocalSockets
+	pool     *internalnet.Pool
+	bypasses *bypass.Pool
+	mesh     *gossip.Mesh
+	rpc      *grpc.Server
+	client   *masterpeer.Client // to the leading master
+	nodes    *internalnet.Nodes // to all nodes
+	catchUp  *catchUpCheck
+	metrics  *prometheus.Registry
+	history  *web.TrafficHistory
+	tracer   *trace.Tracer // nil without tracing
+	access   access.Rules
+	conns    *front.Limit
+	certs    *certs.Set
+	master   *masterRole // nil without the role
+	volume   *volumeRole // nil without the role
+	s3       *s3Port     // nil without the section
+	issuers  *issuer.Set // nil without the master role
 
 	grpcPorts []*grpcPort        // of both roles, as far as they are open
 	stopLimit atomic.Int64       // Limits.Stop in effect, in nanoseconds
@@ -249,6 +251,10 @@ func (d *Daemon) openRoles() (err error) {
 	}
 	d.pool = internalnet.NewPool(d.dialer(), internalnet.TraceClient(d.tracer)...)
 	d.closers.push(d.pool.Close)
+	d.bypasses = bypass.NewPool(func(ctx context.Context, n volume.Node) (net.Conn, error) {
+		return d.dialer().Dial(ctx, internalnet.ProtoBypass, n.Internal, n.ID)
+	})
+	d.closers.push(d.bypasses.Close)
 	if d.cfg.Has(cluster.RoleMaster) {
 		if err := d.listenMaster(); err != nil {
 			return err

@@ -24,7 +24,7 @@ func (d *Daemon) newVolumeWriter() master.Volumes {
 	if d.volume != nil {
 		v.local, v.remote = d.volume.server, d.volume.remote
 	} else {
-		v.remote = volumepeer.NewClient(d.pool, 0)
+		v.remote = volumepeer.NewClient(d.pool, d.bypasses, 0)
 	}
 	return v
 }

@@ -63,7 +63,7 @@ func (d *Daemon) reservedVolumes(storeID string) collector.Volumes { return d.co
 // collectionOf returns the volumes that hold the blobs of a store, with the means to read their
 // entries and to delete from them.
 func (d *Daemon) collectionOf(storeID string) collector.Collection {
-	seat, remote := masterrole.SeatOf(d.master.Role), volumepeer.NewClient(d.pool, 0)
+	seat, remote := masterrole.SeatOf(d.master.Role), volumepeer.NewClient(d.pool, d.bypasses, 0)
 	return collector.Collection{
 		Name: volume.ReservedCollection(storeID), Master: d.master.Master(), Node: d.master.blobs.node,
 		Catalog: func() *catalog.Catalog {

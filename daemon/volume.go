@@ -122,7 +122,7 @@ func (d *Daemon) openVolume() (err error) {
 // startVolume starts the copies and registers the routes.
 func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v := d.volume
-	v.remote = volumepeer.NewClient(d.pool, 0)
+	v.remote = volumepeer.NewClient(d.pool, d.bypasses, 0)
 	v.server = server.New(server.Options{
 		Node: d.dir.Node(), Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.remoteShards, Uploads: d.uploads,
 		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
@@ -163,9 +163,10 @@ func (v *volumeRole) run(ctx context.Context, d *Daemon) error {
 		g.Go(func() error { return v.publicHTTP.Serve(v.public) })
 	}
 	g.Go(func() error { return v.peerHTTP.ServeNodes(d.port.HTTP()) })
+	g.Go(func() error { return front.NilIfClosed(v.service.ServeBypasses(ctx, d.port.Bypass())) })
 	g.Go(func() error {
 		<-ctx.Done()
-		return errors.Join(v.http.Close(), v.publicHTTP.Close(), v.peerHTTP.Close(), v.grpc.close()) // after a planned stop nothing is left to abort
+		return errors.Join(v.http.Close(), v.publicHTTP.Close(), v.peerHTTP.Close(), d.port.Bypass().Close(), v.grpc.close()) // after a planned stop nothing is left to abort
 	})
 	return g.Wait()
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"weedd/volume/base/vnet"
 )
 
 // channel is a gRPC connection of a Pool. It implements peercall.Path with the kernel's counters.
@@ -23,19 +25,10 @@ func (c *channel) Received() time.Time {
 	return time.Now().Add(-stats.SinceData)
 }
 
-// Backlog implements peercall.Path. It notes how much was written to the connection so far.
-// draining then reports whether the peer has acknowledged more of that since the last call, but not
-// yet all of it.
+// Backlog implements peercall.Path.
 func (c *channel) Backlog() (draining func() bool) {
-	tcp := c.tcp.Load()
-	stats, _ := tcp.stats()
-	acked, end := stats.Acked, stats.Written
-	return func() bool {
-		stats, ok := tcp.stats()
-		if !ok || stats.Acked == acked {
-			return false
-		}
-		acked = stats.Acked
-		return acked < end
+	if tcp := c.tcp.Load(); tcp != nil {
+		return vnet.Backlog(tcp.socket)
 	}
+	return vnet.Backlog()
 }

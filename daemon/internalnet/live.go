@@ -62,6 +62,9 @@ func watchConn(conn net.Conn) *liveConn {
 	return c
 }
 
+// Socket is for vnet.SocketOf.
+func (c *liveConn) Socket() vnet.Socket { return c.socket }
+
 // stats returns the kernel's counters. ok is false if c is nil, or was closed by either end.
 func (c *liveConn) stats() (s vnet.Stats, ok bool) {
 	if c == nil {

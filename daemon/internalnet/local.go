@@ -12,7 +12,7 @@ import (
 	"weedd/volume"
 )
 
-// LocalSockets is a directory in which the nodes of one host have Unix sockets for gRPC and HTTP. These carry the
+// LocalSockets is a directory in which the nodes of one host have Unix sockets for gRPC, its bypasses and HTTP. These carry the
 // bytes of files, and TLS would take a fifth of their speed. The directory's mode takes the place of the
 // certificates: only this user may enter it, and this user can read the cluster key anyway. The zero value has no sockets.
 type LocalSockets struct {
@@ -73,7 +73,7 @@ func (p *Port) ListenLocally(path string, self volume.NodeID) (LocalSockets, err
 		dir.Close()
 	})
 	s := LocalSockets{fmt.Sprint("/proc/self/fd/", dir.Fd())}
-	for proto, to := range map[Proto]*protoListener{ProtoGRPC: p.grpc, ProtoHTTP: p.http} {
+	for proto, to := range map[Proto]*protoListener{ProtoGRPC: p.grpc, ProtoHTTP: p.http, ProtoBypass: p.bypass} {
 		_ = os.Remove(s.path(self, proto)) // that of a killed process
 		l, err := net.Listen("unix", s.path(self, proto))
 		if err != nil {

@@ -1,5 +1,5 @@
 // Package internalnet implements a daemon's internal port. The port always uses mutual
-// TLS, and tells raft, gRPC and HTTP apart by ALPN. Its certificates are derived from one
+// TLS, and tells raft, gRPC, its bypasses and HTTP apart by ALPN. Its certificates are derived from one
 // shared secret, or come from the operator's own authority. The nodes of one host's disks can
 // also reach one another by LocalSockets.
 //
@@ -52,6 +52,7 @@ type Port struct {
 	raft     *protoListener
 	grpc     *protoListener
 	http     *protoListener
+	bypass   *protoListener
 	metadata atomic.Pointer[protoListener] // nil before ListenMetadata
 	ctx      context.Context
 	stop     context.CancelFunc
@@ -64,7 +65,7 @@ type Port struct {
 }
 
 // Listen opens the internal port at addr, a host:port where port 0 means any. Connections
-// wait until Raft, GRPC or HTTP is accepted from.
+// wait until the listener of their protocol is accepted from.
 func Listen(network vnet.Net, addr string, trust *Trust, log *slog.Logger) (*Port, error) {
 	listener, err := network.Listen(addr, keepAlive)
 	if err != nil {
@@ -75,6 +76,7 @@ func Listen(network vnet.Net, addr string, trust *Trust, log *slog.Logger) (*Por
 	p.raft = newProtoListener(listener.Addr())
 	p.grpc = newProtoListener(listener.Addr())
 	p.http = newProtoListener(listener.Addr())
+	p.bypass = newProtoListener(listener.Addr())
 	p.wg.Go(p.accept)
 	return p, nil
 }
@@ -96,6 +98,9 @@ func (p *Port) GRPC() net.Listener { return p.grpc }
 // other nodes.
 func (p *Port) HTTP() net.Listener { return p.http }
 
+// Bypass returns the listener for ProtoBypass connections.
+func (p *Port) Bypass() net.Listener { return p.bypass }
+
 // ListenMetadata returns a new listener for ProtoMetadata connections, in place of the last one. Such
 // connections are refused while none is open.
 func (p *Port) ListenMetadata() net.Listener {
@@ -114,6 +119,7 @@ func (p *Port) Close() error {
 	p.raft.Close()
 	p.grpc.Close()
 	p.http.Close()
+	p.bypass.Close()
 	if l := p.metadata.Load(); l != nil {
 		l.Close()
 	}
@@ -209,6 +215,8 @@ func (p *Port) handshake(conn *vnet.TLSConn) {
 		to = p.grpc
 	case ProtoHTTP:
 		to = p.http
+	case ProtoBypass:
+		to = p.bypass
 	case ProtoMetadata:
 		to = p.metadata.Load()
 	}

@@ -30,6 +30,8 @@ const (
 	ProtoRaft Proto = "weedd-raft"
 	ProtoGRPC Proto = "weedd-grpc"
 	ProtoHTTP Proto = "weedd-http"
+	// ProtoBypass carries the long payloads of gRPC streams. Releases before 0.6.0 refuse it.
+	ProtoBypass Proto = "weedd-bypass"
 	// ProtoMetadata is the raft of the metadata of S3. Its preamble names the store and the founding.
 	ProtoMetadata Proto = "weedd-names"
 )
@@ -244,7 +246,7 @@ func (t *Trust) serverConfig() *tls.Config {
 	conf := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return t.certificate(), nil },
-		NextProtos:             []string{string(ProtoRaft), string(ProtoGRPC), string(ProtoHTTP), string(ProtoMetadata)},
+		NextProtos:             []string{string(ProtoRaft), string(ProtoGRPC), string(ProtoHTTP), string(ProtoBypass), string(ProtoMetadata)},
 		ClientAuth:             tls.RequireAnyClientCert,
 		SessionTicketsDisabled: true, // a resumed session would skip the verification
 		VerifyConnection: func(cs tls.ConnectionState) error {

@@ -158,7 +158,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	}
 	n := &node{id: id, log: lines, fs: fs, disk: disk, listen: bufconn.Listen(32 << 10), conns: &conns{cluster: c, open: map[string]*path{}}}
 	n.Server = server.New(server.Options{
-		Node: id, Store: watchedStore{disk, &c.asked, &c.yielded}, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumepeer.NewClient(n.conns, 0), c}, Elsewhere: far,
+		Node: id, Store: watchedStore{disk, &c.asked, &c.yielded}, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumepeer.NewClient(n.conns, nil, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
 		Logger: log, Now: time.Now, HostNow: time.Now, Run: uint64(time.Now().UnixNano()), ReportEvery: 200 * time.Millisecond, Scrub: c.scrub, Uploads: cmp.Or(c.uploads, unlimited()),
 	})

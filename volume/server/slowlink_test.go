@@ -95,7 +95,7 @@ func twoSites(t *testing.T) (*cluster, *volumepeer.Client) {
 	c := start(t, "a", "b", "c")
 	c.master.grow(1, spec001, "a", "b")
 	c.open(1, 2)
-	remote := volumepeer.NewClient(c.node("c").conns, 0)
+	remote := volumepeer.NewClient(c.node("c").conns, nil, 0)
 	if err := submit(t, remote, 1, "opens the stream for small files"); err != nil {
 		t.Fatal(err)
 	}

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"weedd/volume"
+	"weedd/volume/base/bypass"
 	"weedd/volume/base/peercall"
 	"weedd/volume/base/progress"
 	"weedd/volume/base/trace"
 	"weedd/volume/needle"
-	"weedd/volume/replica"
 	"weedd/volume/server/holders"
 )
 
@@ -26,16 +26,17 @@ import (
 // Safe for concurrent use.
 type Client struct {
 	conns      peercall.Conns
+	bypasses   *bypass.Pool
 	signOfLife time.Duration
 
 	mu     sync.Mutex
 	stores map[volume.NodeID]*storeStream
 }
 
-// NewClient returns a Client. signOfLife is how long a daemon may take to show
+// NewClient returns a Client. bypasses may be nil. signOfLife is how long a daemon may take to show
 // any sign of life; 0 is one second.
-func NewClient(conns peercall.Conns, signOfLife time.Duration) *Client {
-	return &Client{conns: conns, signOfLife: cmp.Or(signOfLife, time.Second), stores: map[volume.NodeID]*storeStream{}}
+func NewClient(conns peercall.Conns, bypasses *bypass.Pool, signOfLife time.Duration) *Client {
+	return &Client{conns: conns, bypasses: bypasses, signOfLife: cmp.Or(signOfLife, time.Second), stores: map[volume.NodeID]*storeStream{}}
 }
 
 // Put asks node to write n, which it does if it leads the volume. Unless the
@@ -53,7 +54,7 @@ func (c *Client) Put(ctx context.Context, node volume.Node, id volume.FileID, n 
 	}
 	n.Frame.Retain()
 	a, err := c.write(ctx, node, h, n.Data)
-	if err == nil { // after an error, gRPC may still be sending the data
+	if err == nil { // after an error, the data may still be being sent
 		n.Frame.Release()
 	}
 	return a.Put, err
@@ -67,7 +68,7 @@ func (c *Client) Delete(ctx context.Context, node volume.Node, id volume.FileID,
 	return a.Deleted, err
 }
 
-// write sends a header and its data to node in frames, and waits for the result. If the stream breaks
+// write sends a header and its data to node, and waits for the result. If the stream breaks
 // after it was opened, the error is volume.ErrOutcomeUnknown.
 func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, data []byte) (writeResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -78,16 +79,16 @@ func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, da
 	}
 	stopWatching := stream.watch(ctx, h.Volume)
 	defer stopWatching()
-	f := writeFrame{Header: h}
-	for { // a failed Send says only io.EOF; Recv says why
-		f.Data = data[:min(len(data), maxFrame)]
-		data = data[len(f.Data):]
-		if err := stream.Send(&f); err != nil || len(data) == 0 {
-			break
-		}
-		f = writeFrame{}
+	var conn *bypass.Conn
+	if len(data) >= bypass.MinPayload {
+		conn = c.bypasses.Take(node)
 	}
-	res, err := stream.Recv()
+	var res *writeResponse
+	if conn != nil {
+		res, err = writeByBypass(stream, conn, h, data)
+	} else {
+		res, err = writeInFrames(stream, h, data)
+	}
 	switch {
 	case err == nil:
 		return *res, nil
@@ -95,6 +96,34 @@ func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, da
 		return writeResponse{}, peercall.Error(err)
 	}
 	return writeResponse{}, fmt.Errorf("%w: a write was sent to node %s for volume %d, but got no response: %w", volume.ErrOutcomeUnknown, node.ID, h.Volume, peercall.Error(err))
+}
+
+// writeInFrames sends the data of a write in the messages of its stream.
+func writeInFrames(stream *call[writeFrame, writeResponse], h *writeHeader, data []byte) (*writeResponse, error) {
+	for f := (writeFrame{Header: h}); ; f = (writeFrame{}) {
+		f.Data = data[:min(len(data), maxFrame)]
+		data = data[len(f.Data):]
+		if err := stream.Send(&f); err != nil || len(data) == 0 { // a failed Send says only io.EOF; Recv says why
+			return stream.Recv()
+		}
+	}
+}
+
+// writeByBypass sends the data of a write on conn, and gives conn up. The node may refuse without reading the data, so the
+// response is awaited meanwhile.
+func writeByBypass(stream *call[writeFrame, writeResponse], conn *bypass.Conn, h *writeHeader, data []byte) (*writeResponse, error) {
+	h.Ticket = conn.Ticket(data)
+	_ = stream.Send(&writeFrame{Header: h}) // if this or the payload fails, Recv says why
+	var sending sync.WaitGroup
+	sending.Go(func() { _ = stream.sendPayload(conn, data) })
+	defer sending.Wait()
+	res, err := stream.Recv()
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	conn.Release()
+	return res, nil
 }
 
 // Confirm asks the copy on node, as the primary in epoch, for its committed
@@ -180,48 +209,25 @@ func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p ho
 	return b, nil
 }
 
-// Dial opens a stream to the copy on node. ctx bounds only the opening.
-func (c *Client) Dial(ctx context.Context, node volume.Node) (replica.Link, error) {
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	detach := context.AfterFunc(ctx, cancel)
-	defer detach()
-	stream, err := open(life, c, node, streamReplicate, useStream)
-	if err != nil {
-		cancel()
-		return nil, err
-	}
-	return &clientLink{stream: stream, close: cancel, poller: progressPoller{ctx: life, conn: stream.conn, call: stream.number, sent: stream.sent.Load}}, nil
-}
-
-// clientLink is the primary's side of a stream.
-type clientLink struct {
-	stream *call[replica.Message, replica.Message]
-	close  context.CancelFunc
-	poller progressPoller
-}
-
-func (l *clientLink) Send(m *replica.Message) error {
-	if m.Kind == replica.KindHello {
-		l.poller.setVolume(m.Entry.Volume)
-	}
-	return peercall.Error(l.stream.Send(m))
-}
-
-// Progress implements replica.ProgressLink.
-func (l *clientLink) Progress() (arriving, advanced time.Time) { return l.poller.poll() }
-
-func (l *clientLink) Recv() (*replica.Message, error) {
-	m, err := l.stream.Recv()
-	return m, peercall.Error(err)
-}
-
-func (l *clientLink) Close() { l.close() }
-
 // conn returns the connection to node for a use. Its error is volume.ErrUnavailable, since nothing was sent.
 func (c *Client) conn(node volume.Node, use string) (grpc.ClientConnInterface, error) {
 	conn, err := c.conns.Conn(node.Internal, node.ID, use)
 	if err != nil {
 		return nil, fmt.Errorf("%w: connect to node %s at %s: %w", volume.ErrUnavailable, node.ID, node.Internal, err)
 	}
-	return conn, nil
+	return sharedPath{conn, peercall.PathOf(conn), c.bypasses, node.ID}, nil
+}
+
+// sharedPath is a connection to a node, whose messages may also wait in the network behind the bytes of bypasses.
+type sharedPath struct {
+	grpc.ClientConnInterface
+	peercall.Path
+	bypasses *bypass.Pool
+	node     volume.NodeID
+}
+
+// Backlog implements peercall.Path.
+func (p sharedPath) Backlog() (draining func() bool) {
+	ownDraining, bypassesDraining := p.Path.Backlog(), p.bypasses.Backlog(p.node)
+	return func() bool { return ownDraining() || bypassesDraining() }
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -103,7 +102,7 @@ func (d *deletionOutcomes) Unframe(b []byte) error {
 }
 
 // handleDelete carries out the deletions that another node has passed on, and sends the outcome of each.
-func (s *Service) handleDelete(stream grpc.BidiStreamingServer[deletions, deletionOutcomes]) error {
+func (s *Service) handleDelete(stream *countingStream[deletions, deletionOutcomes]) error {
 	d, err := receiveRequest(stream)
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@
 // Delete many deletions. Confirm, Has and Verify ask a copy what it has, and Fetch reads one of its
 // records. Foreign reads SeaweedFS's files, to adopt them. Coded queries and reads the shards of a
 // volume that SeaweedFS erasure-coded; Part does the same for a volume in shards of weedd.
-// Progress asks why another call takes long.
+// Progress asks why another call takes long. The long payloads of Replicate and Write take a bypass where there is one.
 //
 // Every call has a deadline for the first sign of life, because a process in trouble keeps its
 // sockets open. A server sends its headers before it does anything else, and Write sends its body
@@ -21,6 +21,7 @@ import (
 	"fmt"
 
 	"weedd/volume"
+	"weedd/volume/base/bypass"
 	"weedd/volume/base/peercall"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
@@ -36,7 +37,7 @@ const (
 	methodCoded   peercall.Method[holders.ForeignShardRequest, foreignShardResponse] = service + "/Coded"
 	methodPart    peercall.Method[holders.ShardRequest, shardResponse]               = service + "/Part"
 
-	streamReplicate peercall.Stream[replica.Message, replica.Message]            = service + "/Replicate"
+	streamReplicate peercall.Stream[linkMessage, replica.Message]                = service + "/Replicate"
 	streamWrite     peercall.Stream[writeFrame, writeResponse]                   = service + "/Write"
 	streamDelete    peercall.Stream[deletions, deletionOutcomes]                 = service + "/Delete"
 	streamStore     peercall.Stream[newFile, newFileResponse]                    = service + "/Store"
@@ -85,7 +86,8 @@ type writeHeader struct {
 	Stamped    bool          `json:"stamped,omitempty"`
 	Restored   bool          `json:"restored,omitempty"`
 	TTL        volume.TTL    `json:"ttl"`
-	Size       int64         `json:"size"` // bytes of data in all frames
+	Size       int64         `json:"size"`            // bytes of data
+	Ticket     bypass.Ticket `json:"ticket,omitzero"` // for all of the data, unless that is in the frames
 }
 
 // writeResponse is the result of a Write.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"weedd/volume"
+	"weedd/volume/base/bypass"
 	"weedd/volume/base/peercall"
 	"weedd/volume/base/progress"
 )
@@ -51,6 +52,12 @@ type call[Up, Down any] struct {
 func (c *call[Up, Down]) Send(m *Up) error {
 	c.sent.Add(1)
 	return c.BidiStreamingClient.Send(m)
+}
+
+// sendPayload sends the payload whose ticket was in the last message. It counts as a message.
+func (c *call[Up, Down]) sendPayload(conn *bypass.Conn, payload []byte) error {
+	c.sent.Add(1)
+	return conn.Send(payload)
 }
 
 // watch reports the progress of the stream and of the writes to a volume, until stop is called.
@@ -192,6 +199,7 @@ type arrival struct {
 type countingStream[Up, Down any] struct {
 	grpc.BidiStreamingServer[Up, Down]
 	arrival
+	inbox *bypass.Inbox
 }
 
 // Recv receives a message and counts it.
@@ -202,15 +210,23 @@ func (c *countingStream[Up, Down]) Recv() (*Up, error) {
 	return c.BidiStreamingServer.Recv()
 }
 
+// receivePayload receives the payload whose ticket was in the last message, and counts it; see bypass.Inbox.Read.
+func (c *countingStream[Up, Down]) receivePayload(t bypass.Ticket, payload []byte, onStep func(arrived []byte)) error {
+	c.reading.Store(true)
+	defer c.reading.Store(false)
+	defer c.received.Add(1)
+	return c.inbox.Read(c.Context(), t, payload, onStep)
+}
+
 // withProgress wraps serve, so that the messages of each stream are counted while it lasts. handleProgress
 // answers from that count.
-func withProgress[Up, Down any](s *Service, serve func(grpc.BidiStreamingServer[Up, Down]) error) func(grpc.BidiStreamingServer[Up, Down]) error {
+func withProgress[Up, Down any](s *Service, serve func(*countingStream[Up, Down]) error) func(grpc.BidiStreamingServer[Up, Down]) error {
 	return func(stream grpc.BidiStreamingServer[Up, Down]) error {
+		c := &countingStream[Up, Down]{BidiStreamingServer: stream, inbox: &s.inbox}
 		number, err := strconv.ParseUint(header(stream, callHeader), 10, 64)
 		if err != nil { // an older build
-			return serve(stream)
+			return serve(c)
 		}
-		c := &countingStream[Up, Down]{BidiStreamingServer: stream}
 		s.arrivals.Store(number, &c.arrival)
 		defer s.arrivals.Delete(number)
 		return serve(c)

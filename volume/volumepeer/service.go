@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"weedd/volume"
-	"weedd/volume/base/iolock"
+	"weedd/volume/base/bypass"
 	"weedd/volume/base/membudget"
 	"weedd/volume/base/peercall"
 	"weedd/volume/needle"
@@ -66,13 +67,19 @@ type Service struct {
 	fileLimit atomic.Int64 // Limits.File
 	uploads   *membudget.Uploads
 	arrivals  sync.Map // by number, the *arrival of each stream that is served and may be asked about
+	inbox     bypass.Inbox
+}
+
+// ServeBypasses accepts the connections that carry long payloads; see bypass.Inbox.Serve.
+func (s *Service) ServeBypasses(ctx context.Context, listener net.Listener) error {
+	return s.inbox.Serve(ctx, listener)
 }
 
 // SetFileLimit changes Limits.File.
 func (s *Service) SetFileLimit(n int64) { s.fileLimit.Store(n) }
 
 // Register adds the service to a gRPC server. The server's own limit on the size
-// of a message must be above 2 MiB.
+// of a message must be above replica.MaxMessageBytes.
 func Register(r grpc.ServiceRegistrar, n Node, l Limits) *Service {
 	s := &Service{node: n, uploads: l.Uploads}
 	s.SetFileLimit(l.File)
@@ -170,14 +177,14 @@ func (s *Service) handleFetch(stream grpc.BidiStreamingServer[fetchRequest, writ
 
 // handleWrite carries out a write or a deletion that another node has passed on to this one. It
 // reserves the memory for the whole file before it reads the frames after the first.
-func (s *Service) handleWrite(stream grpc.BidiStreamingServer[writeFrame, writeResponse]) error {
+func (s *Service) handleWrite(stream *countingStream[writeFrame, writeResponse]) error {
 	first, err := receiveRequest(stream)
 	if err != nil {
 		return err
 	}
 	h, limit := first.Header, s.fileLimit.Load()
 	switch {
-	case h == nil || h.Size < 0 || int64(len(first.Data)) > h.Size:
+	case h == nil || h.Size < 0 || int64(len(first.Data)) > h.Size || h.Ticket.Length != 0 && h.Ticket.Length != h.Size:
 		return fmt.Errorf("%w: the write does not begin with a valid header", volume.ErrBadRequest)
 	case h.Size > limit:
 		return fmt.Errorf("%w: the file has %d bytes; the limit is %d", volume.ErrTooLarge, h.Size, limit)
@@ -196,7 +203,7 @@ func (s *Service) handleWrite(stream grpc.BidiStreamingServer[writeFrame, writeR
 		return stream.Send(&writeResponse{Deleted: size})
 	}
 	n := h.needle()
-	if err := readData(stream, memory, n, h.Size, first); err != nil {
+	if err := readData(stream, memory, n, first); err != nil {
 		return err
 	}
 	res, err := s.node.PutHere(ctx, h.id(), n, h.CreateOnly, h.After)
@@ -208,7 +215,13 @@ func (s *Service) handleWrite(stream grpc.BidiStreamingServer[writeFrame, writeR
 
 // readData reads the data of n. first is the part that has already arrived; if it is
 // everything, and short, it is used without a copy.
-func readData(stream grpc.BidiStreamingServer[writeFrame, writeResponse], memory *membudget.UploadCharge, n *needle.Needle, size int64, first *writeFrame) error {
+func readData(stream *countingStream[writeFrame, writeResponse], memory *membudget.UploadCharge, n *needle.Needle, first *writeFrame) error {
+	size := first.Header.Size
+	if ticket := first.Header.Ticket; ticket.Length > 0 {
+		frame, data := memory.Frame(nil, size)
+		n.Data, n.Frame = data[:size], frame
+		return stream.receivePayload(ticket, n.Data, func(arrived []byte) { frame.Checksum(arrived) })
+	}
 	n.Data = first.Data
 	if int64(len(first.Data)) == size && first.memory == nil {
 		return nil
@@ -233,50 +246,3 @@ func readData(stream grpc.BidiStreamingServer[writeFrame, writeResponse], memory
 	n.Data, n.Frame = data, frame
 	return nil
 }
-
-// handleReplicate gives a primary's stream to the copy on this node. The first message names the volume.
-func (s *Service) handleReplicate(stream grpc.BidiStreamingServer[replica.Message, replica.Message]) error {
-	hello, err := receiveRequest(stream)
-	if err != nil {
-		return err
-	}
-	if hello.Kind != replica.KindHello {
-		return fmt.Errorf("%w: the stream does not begin with a hello", volume.ErrBadRequest)
-	}
-	ctx, cancel := context.WithCancel(stream.Context())
-	defer cancel()
-	return s.node.Follow(ctx, hello.Entry.Volume, &serverLink{stream: stream, ctx: ctx, close: cancel, hello: hello})
-}
-
-// serverLink is the follower's side of a stream. In gRPC, a server can end a Recv
-// only by returning from its handler.
-type serverLink struct {
-	stream grpc.BidiStreamingServer[replica.Message, replica.Message]
-	ctx    context.Context
-	close  context.CancelFunc
-	hello  *replica.Message // the first message, until Recv has returned it
-	sendMu iolock.Mutex
-}
-
-// Send implements replica.Link.
-func (l *serverLink) Send(m *replica.Message) error {
-	l.sendMu.Lock()
-	defer l.sendMu.Unlock()
-	if err := l.ctx.Err(); err != nil {
-		return fmt.Errorf("send on a closed stream: %w", err)
-	}
-	return peercall.Error(l.stream.Send(m))
-}
-
-// Recv implements replica.Link.
-func (l *serverLink) Recv() (*replica.Message, error) {
-	if m := l.hello; m != nil {
-		l.hello = nil
-		return m, nil
-	}
-	m, err := l.stream.Recv()
-	return m, peercall.Error(err)
-}
-
-// Close implements replica.Link.
-func (l *serverLink) Close() { l.close() }

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"weedd/volume"
 	"weedd/volume/base/iolock"
 	"weedd/volume/base/peercall"
@@ -192,7 +190,7 @@ func (s *storeStream) deliver(a *newFileResponse) {
 
 // handleStore is the server's side of a Store. It stores up to parallelNewFiles files at a time, and
 // responds for each as soon as it is done.
-func (s *Service) handleStore(stream grpc.BidiStreamingServer[newFile, newFileResponse]) error {
+func (s *Service) handleStore(stream *countingStream[newFile, newFileResponse]) error {
 	if err := sendSignOfLife(stream); err != nil {
 		return err
 	}

@@ -229,7 +229,7 @@ func client(t *testing.T, lis *bufconn.Listener, first time.Duration) *Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { cc.Close() })
-	return NewClient(conn{cc}, first)
+	return NewClient(conn{cc}, nil, first)
 }
 
 func TestPutCarriesTheWholeNeedle(t *testing.T) {

@@ -39,6 +39,24 @@ type Stats struct {
 	Acked     uint64        // bytes that the peer has acknowledged
 }
 
+// Backlog notes how much was written to the sockets so far. draining then reports whether the peer of any has
+// acknowledged more of that since the last call, but not yet all of it.
+func Backlog(sockets ...Socket) (draining func() bool) {
+	noted := make([]Stats, len(sockets))
+	for i, s := range sockets {
+		noted[i], _ = s.Stats()
+	}
+	return func() (isDraining bool) {
+		for i, s := range sockets {
+			if now, ok := s.Stats(); ok && now.Acked != noted[i].Acked {
+				noted[i].Acked = now.Acked
+				isDraining = isDraining || now.Acked < noted[i].Written
+			}
+		}
+		return isDraining
+	}
+}
+
 // SocketOf returns the socket of c. A connection that is not the host's, or that wraps another,
 // provides it with a method Socket. Otherwise the result knows nothing and does nothing.
 func SocketOf(c net.Conn) Socket {
