@@ -11,6 +11,7 @@ import (
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/data/md5lanes"
 )
 
 // The header that says how a body is signed, and its values other than a SHA-256.
@@ -33,6 +34,8 @@ type BodyOptions struct {
 	// IgnoreChecksum is for requests whose x-amz-checksum-* headers are not about their body, such
 	// as CompleteMultipartUpload.
 	IgnoreChecksum bool
+	// MD5 is a new hash, by which a long body shares that work with others. It may be nil.
+	MD5 *md5lanes.Hash
 }
 
 // Body is the decoded payload of a request. Its bytes are unproven until Read returns io.EOF,

@@ -11,9 +11,11 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"time"
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/data/md5lanes"
 )
 
 // digest is one hash of a payload, with the sum that the client gave. Either may be nil.
@@ -27,13 +29,18 @@ func (d digest) differs() bool { return d.want != nil && !bytes.Equal(d.Sum(nil)
 // digests compares a payload with all the sums that a request gives for it.
 type digests struct {
 	md5, payload, checksum digest
+	md5Hash                *md5lanes.Hash // that of md5
 	algorithm              checksum.Algorithm
 	inTrailer              bool // the client's checksum follows the payload
 }
 
 // newDigests reads the sums in header.
 func newDigests(header http.Header, options BodyOptions) (*digests, error) {
-	d := &digests{md5: digest{Hash: md5.New()}}
+	d := &digests{md5Hash: options.MD5}
+	if d.md5Hash == nil {
+		d.md5Hash = md5lanes.NewLoneHash()
+	}
+	d.md5.Hash = d.md5Hash
 	if values := header.Values("Content-Md5"); len(values) > 0 {
 		want, err := base64.StdEncoding.DecodeString(values[0])
 		if err != nil || len(want) != md5.Size || len(values) > 1 {
@@ -125,11 +132,16 @@ func (d *digests) expectChecksum(text string) error {
 	return nil
 }
 
-// hashStep is how much of a long read is hashed at a time.
-const hashStep = 128 << 10
+const (
+	// hashStep is how much of a long read is hashed at a time.
+	hashStep = 128 << 10
+	// slowRead is the time from which a long read belongs to a slow upload. That waits for no others.
+	slowRead = time.Second
+)
 
-// read reads from source into p, and adds the bytes to all hashes. For a long p it reads until p is full,
-// while another goroutine computes the MD5, which takes longer than the transfer and the other sums together.
+// read reads from source into p, and adds the bytes to all hashes. For a long p it reads until p is full. The MD5
+// takes longer than the transfer and the other sums together. So it is computed with those of other uploads afterwards,
+// or else while p arrives.
 func (d *digests) read(source io.Reader, p []byte) (n int, err error) {
 	if len(p) < 2*hashStep {
 		n, err = source.Read(p)
@@ -137,6 +149,20 @@ func (d *digests) read(source io.Reader, p []byte) (n int, err error) {
 		d.writeAllButMD5(p[:n])
 		return n, err
 	}
+	began := time.Now()
+	if !d.md5Hash.LanesAreShared() {
+		n, err = d.readWhileHashing(source, p)
+		d.md5Hash.SetFast(time.Since(began) < slowRead)
+		return n, err
+	}
+	n, err = d.readInSteps(source, p, func([]byte) {})
+	d.md5Hash.SetFast(time.Since(began) < slowRead)
+	d.md5.Write(p[:n])
+	return n, err
+}
+
+// readWhileHashing fills p, while another goroutine adds it to the MD5.
+func (d *digests) readWhileHashing(source io.Reader, p []byte) (n int, err error) {
 	arrived := make(chan []byte, len(p)/hashStep+1)
 	var hashing sync.WaitGroup
 	hashing.Go(func() {
@@ -146,10 +172,15 @@ func (d *digests) read(source io.Reader, p []byte) (n int, err error) {
 	})
 	defer hashing.Wait()
 	defer close(arrived)
+	return d.readInSteps(source, p, func(step []byte) { arrived <- step })
+}
+
+// readInSteps fills p. It passes each step to onStep, and to all hashes but the MD5.
+func (d *digests) readInSteps(source io.Reader, p []byte, onStep func([]byte)) (n int, err error) {
 	for n < len(p) && err == nil {
 		var step []byte
 		step, err = fill(source, p[n:min(n+hashStep, len(p))])
-		arrived <- step
+		onStep(step)
 		d.writeAllButMD5(step)
 		n += len(step)
 	}

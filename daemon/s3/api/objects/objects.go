@@ -9,6 +9,7 @@ import (
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/md5lanes"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/lifecycle"
 	"weedd/volume/base/membudget"
@@ -20,11 +21,12 @@ type Handlers struct {
 	blobs    blobs.Store
 	pictures Resizer
 	archives *membudget.Gate
+	lanes    *md5lanes.Lanes
 }
 
 // New returns the handlers for these stores.
 func New(nameStore metadata.Store, blobStore blobs.Store, resizer Resizer) *Handlers {
-	return &Handlers{metadata: nameStore, blobs: blobStore, pictures: resizer, archives: membudget.NewGate(archiveMemory, 0, nil)}
+	return &Handlers{metadata: nameStore, blobs: blobStore, pictures: resizer, archives: membudget.NewGate(archiveMemory, 0, nil), lanes: md5lanes.New()}
 }
 
 // ask sends a query about the bucket of r, for its caller.

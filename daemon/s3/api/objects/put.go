@@ -23,7 +23,9 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	body, err := r.Body(signature.BodyOptions{})
+	md5 := h.lanes.NewHash()
+	defer md5.Close()
+	body, err := r.Body(signature.BodyOptions{MD5: md5})
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,9 @@ func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	body, err := r.Body(signature.BodyOptions{Algorithm: target.algorithm})
+	md5 := h.lanes.NewHash()
+	defer md5.Close()
+	body, err := r.Body(signature.BodyOptions{Algorithm: target.algorithm, MD5: md5})
 	if err != nil {
 		return err
 	}

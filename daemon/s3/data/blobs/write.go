@@ -216,6 +216,10 @@ const (
 	// holds little memory.
 	slowBlobSize = 1 << 20
 	slowTime     = time.Second
+	// A client that sends quickProofSize bytes within quickProofTime gets a whole buffer at once. That spares
+	// a copy, and lets its MD5 be computed in one long run.
+	quickProofSize = 256 << 10
+	quickProofTime = 50 * time.Millisecond
 )
 
 // splitter reads a body in pieces.
@@ -306,7 +310,7 @@ func (s *splitter) fill(ctx context.Context, p *piece, maxSize int64) error {
 			return nil
 		}
 		bufferSize := min(4*have, maxSize)
-		if have >= slowBlobSize { // the client has proved fast
+		if have >= slowBlobSize || have >= quickProofSize && timeReading <= quickProofTime { // the client has proved fast
 			bufferSize = maxSize
 		}
 		bufferSize, err := p.charge.Grow(bufferSize, maxSize, have) // waits for memory, and grants bufferSize or maxSize
