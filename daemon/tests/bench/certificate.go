@@ -32,8 +32,17 @@ var trusting = &tls.Config{RootCAs: poolOf(serverCert.Leaf), ServerName: s3Host}
 // httpClient talks to servers with TLS or without.
 var httpClient = &http.Client{Transport: &http.Transport{TLSClientConfig: trusting}}
 
-// minioNetwork is the one whose hosts serverCert names: only the nodes of MinIO call one another with it.
-const minioNetwork = 1
+const (
+	networks = 5
+	// minioNetwork is the one whose hosts serverCert names: only the nodes of MinIO call one another with it.
+	minioNetwork = 1
+)
+
+// The last bytes of the addresses in a network. The hosts have 1 to 3.
+const (
+	floatingHost = 100
+	clientHost   = 200
+)
 
 // hostAddress returns an address in one of the networks that BenchmarkFigures makes.
 func hostAddress(network, host int) string { return fmt.Sprintf("10.77.%d.%d", network, host) }
@@ -46,6 +55,9 @@ func newCertificate() tls.Certificate {
 	addresses := []net.IP{net.ParseIP(s3Host)}
 	for host := range 3 {
 		addresses = append(addresses, net.ParseIP(hostAddress(minioNetwork, host+1)))
+	}
+	for network := range networks {
+		addresses = append(addresses, net.ParseIP(hostAddress(network, floatingHost)))
 	}
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "bench"}, IPAddresses: addresses,

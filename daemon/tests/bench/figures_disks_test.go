@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -36,12 +37,7 @@ func BenchmarkDisks(b *testing.B) {
 	must(b, sh(nil, "ip link set lo up"))
 	ctx, stop := signal.NotifyContext(b.Context(), os.Interrupt, syscall.SIGTERM) // so that the data is removed
 	defer stop()
-	programs := []program{{"weedd", weeddProgram(b)}}
-	for _, other := range []program{{"MinIO", os.Getenv("E2E_MINIO")}, {"old", *figuresOld}} {
-		if other.path != "" {
-			programs = append(programs, other)
-		}
-	}
+	programs := diskPrograms(b)
 	b.Run("speed", func(b *testing.B) { compareOnDisks(ctx, b, programs) })
 	b.Run("syncs", func(b *testing.B) { countSyncsOnDisks(ctx, b, programs[0]) })
 	b.Run("memory", func(b *testing.B) { weighTwelveDisks(ctx, b, programs[0]) })
@@ -50,6 +46,12 @@ func BenchmarkDisks(b *testing.B) {
 
 // program takes the command line of MinIO.
 type program struct{ name, path string }
+
+// diskPrograms returns weedd, and after it those of the others that are named.
+func diskPrograms(b *testing.B) []program {
+	programs := []program{{"weedd", weeddProgram(b)}, {"MinIO", os.Getenv("E2E_MINIO")}, {"old", *figuresOld}}
+	return slices.DeleteFunc(programs, func(p program) bool { return p.path == "" })
+}
 
 // disks are ext4 on loop devices, at dir/disk1 and so on.
 type disks struct {
@@ -78,6 +80,13 @@ func (d *disks) start(ctx context.Context, b *testing.B, with program) *store {
 	return d.startAt(ctx, b, with, fmt.Sprintf("%s/disk{1...%d}/%d", d.dir, d.count, d.stores))
 }
 
+func (d *disks) startAll(ctx context.Context, b *testing.B, programs []program) (stores []*store) {
+	for _, with := range programs {
+		stores = append(stores, d.start(ctx, b, with))
+	}
+	return stores
+}
+
 func (d *disks) startAt(ctx context.Context, b *testing.B, with program, paths string) *store {
 	p, host := new(process), fmt.Sprint("127.0.0.", d.stores)
 	p.Dir, p.S3, p.LogFile = d.dir, fmt.Sprint(host, ":", 9000+d.stores), filepath.Join(d.dir, fmt.Sprint("log", d.stores))
@@ -99,10 +108,7 @@ func compareOnDisks(ctx context.Context, b *testing.B, programs []program) {
 	selected, err := regexp.Compile(*figuresRows)
 	must(b, err)
 	d := mountDisks(b, 4)
-	var stores []*store
-	for _, with := range programs {
-		stores = append(stores, d.start(ctx, b, with))
-	}
+	stores := d.startAll(ctx, b, programs)
 	for _, f := range figures {
 		if selected.MatchString(f.String()) && f.method != list && !f.allNodes && !f.gigabit {
 			f.print(stores, f.measure(ctx, b, stores))

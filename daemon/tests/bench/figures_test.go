@@ -130,6 +130,7 @@ func BenchmarkFigures(b *testing.B) {
 		f.print(rivals, f.measure(ctx, b, rivals))
 	}
 	printMemory(b, "memory of the largest node in the end", stores)
+	printFloor(b)
 	for _, s := range stores {
 		must(b, s.nodes.checkListing(ctx, int(s.stored[s3Small])))
 		s.checkLossOfHost(ctx, b)
@@ -186,22 +187,31 @@ func (f figure) measure(ctx context.Context, b *testing.B, stores []*store) [][]
 	return outcomes
 }
 
-// work gives a store one turn. It returns when the store is quiet, so that the next one does not pay for it.
+// work gives a store one turn.
 func (s *store) work(ctx context.Context, b *testing.B, f figure, d time.Duration) outcome {
+	o := s.charge(ctx, b, func() outcome {
+		o, err := s.send(ctx, f, d)
+		if err != nil {
+			b.Fatalf("%s: %s: %v", s.name, f, err)
+		}
+		return o
+	})
+	if f.method == http.MethodPut {
+		s.checkNewest(ctx, b, f.size)
+	}
+	return o
+}
+
+// charge adds its costs to the outcome of a load. It returns when the store is quiet, so that the next one does not pay for it.
+func (s *store) charge(ctx context.Context, b *testing.B, load func() outcome) outcome {
 	cpuBefore, err := s.nodes.cpu()
 	must(b, err)
 	bytesBefore := s.network.between()
-	o, err := s.send(ctx, f, d)
-	if err != nil {
-		b.Fatalf("%s: %s: %v", s.name, f, err)
-	}
+	o := load()
 	must(b, s.nodes.awaitQuiet(ctx, quietLimit))
 	cpuAfter, err := s.nodes.cpu()
 	must(b, err)
 	o.cpu, o.between = cpuAfter-cpuBefore, s.network.between()-bytesBefore
-	if f.method == http.MethodPut {
-		s.checkNewest(ctx, b, f.size)
-	}
 	must(b, syncDisk(s.dir))
 	return o
 }
@@ -245,23 +255,27 @@ func (s *store) checkNewest(ctx context.Context, b *testing.B, size int) {
 // newObject returns the bytes of object i.
 func newObject(size int, i int64) []byte { return stamp(content(size), i) }
 
-// print writes medians of the rounds, with their range. The bytes between the nodes are of all rounds together.
 func (f figure) print(stores []*store, outcomes [][]outcome) {
+	printRow(f.String(), f.size, stores, outcomes)
+}
+
+// printRow writes medians of the rounds, with their range. The bytes between the nodes are of all rounds together.
+func printRow(title string, size int, stores []*store, outcomes [][]outcome) {
 	unit, scale := "a second", 1.0
-	if f.size == s3Large {
+	if size == s3Large {
 		unit, scale = "MB/s", s3Large/1e6
 	}
-	fmt.Printf("\n%s\n", f)
+	fmt.Printf("\n%s\n", title)
 	var ours []float64
 	for i, s := range stores {
 		var rates, costs []float64
 		var moved, between float64
 		for _, o := range outcomes[i] {
 			rates, costs = append(rates, o.rate*scale), append(costs, float64(o.cpu.Microseconds())/o.count)
-			moved, between = moved+o.count*float64(f.size), between+float64(o.between)
+			moved, between = moved+o.count*float64(size), between+float64(o.between)
 		}
 		fmt.Printf("  %-16s %7.0f %s (%.0f to %.0f); %.0f µs of processor each", s.name, median(rates), unit, slices.Min(rates), slices.Max(rates), median(costs))
-		if f.size == s3Large && s.network != nil {
+		if size == s3Large && s.network != nil {
 			fmt.Printf("; a byte goes %.2f times between nodes", between/moved)
 		}
 		if i == 0 {

@@ -13,12 +13,6 @@ import (
 	"testing"
 )
 
-// The last bytes of the addresses in a network. The hosts have 1 to 3.
-const (
-	floatingHost = 100
-	clientHost   = 200
-)
-
 // network is three hosts at a switch. Each host is a network namespace. The clients, in this process, are at the switch itself.
 type network struct {
 	b      *testing.B
@@ -40,6 +34,9 @@ func requireOwnNetwork(b *testing.B) {
 func newNetwork(b *testing.B, number int) *network {
 	n := &network{b: b, number: number}
 	must(b, sh(nil, `ip link set lo up; ip link add "$1" type bridge; ip link set "$1" up; ip address add "$2/24" dev "$1"`, n.bridge(), n.address(clientHost)))
+	b.Cleanup(func() {
+		must(b, sh(nil, `for link; do ip link delete "$link" || true; done`, n.bridge(), n.port(0), n.port(1), n.port(2)))
+	})
 	for host := range 3 {
 		keeper := exec.Command("sleep", "infinity")
 		keeper.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
