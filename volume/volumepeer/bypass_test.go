@@ -180,7 +180,8 @@ func TestWritesByBypassTakeAsLongAsTheLinkNeeds(t *testing.T) {
 	withTwoNodes(t, func(t *testing.T, n *twoNodes) {
 		const writes = 4
 		n.openBypasses(writes)
-		n.network.SetLink(n.from, n.to, faultnet.Link{Delay: time.Millisecond, Rate: 340 << 10})
+		const rate = 340 << 10
+		n.network.SetLink(n.from, n.to, faultnet.Link{Delay: time.Millisecond, Rate: rate})
 		var all sync.WaitGroup
 		for key := range volume.Key(writes) {
 			all.Go(func() {
@@ -188,7 +189,10 @@ func TestWritesByBypassTakeAsLongAsTheLinkNeeds(t *testing.T) {
 					t.Errorf("write %d: %v", key, err)
 				}
 			})
-			time.Sleep(time.Second) // so the next call begins behind these bytes
+			time.Sleep(time.Second)
+			// These bytes fill a router's queue, in which the next call waits longer than for a sign of life.
+			n.network.SetLink(n.from, n.to, faultnet.Link{Delay: 1200 * time.Millisecond, Rate: rate})
+			time.Sleep(2 * time.Second)
 		}
 		all.Wait()
 		if bypassed := n.bypassed.Load(); bypassed != writes*longPayload {
