@@ -65,8 +65,8 @@ func NewFrame(n int64) (f *Frame, reused bool) {
 // MinPooled is the length from which Borrow takes a frame.
 const MinPooled = 256 << 10
 
-// Borrow returns n bytes of any content, and the frame in which they lie. That is nil if they are few. Otherwise they
-// begin at a page of memory, as direct I/O needs.
+// Borrow returns n bytes of any content, and the frame in which they lie. The frame is nil if n is below MinPooled.
+// Bytes in a frame begin at a page of memory, as direct I/O needs.
 func Borrow(n int) (*Frame, []byte) {
 	if n < MinPooled {
 		return nil, make([]byte, n)
@@ -119,7 +119,7 @@ func (n *Needle) InFrame() bool {
 }
 
 // Padded returns n with so many spaces after its pairs that its record, if it begins at offset, ends at a multiple of
-// block. Pairs are JSON, so the spaces mean nothing. It returns n itself if that has no pairs, or its frame no room.
+// block. Pairs are JSON, so the spaces mean nothing. It returns n itself if n has no pairs, or if the spaces do not fit.
 func (n *Needle) Padded(offset, block int64) *Needle {
 	spaces := (block - (offset+n.RecordLength())%block) % block
 	padded := *n

@@ -9,8 +9,8 @@ import (
 const (
 	// MaxMessageBytes is the most bytes of records in one message. Only a freshRecord has more than maxFrame.
 	MaxMessageBytes = 8 << 20
-	// maxFresh is how many fresh records wait for one follower. Their uploads wait too, and are charged for
-	// that memory. Only those that have given up are not.
+	// maxFresh is how many fresh records may wait for one follower. It bounds the memory of uploads that have
+	// given up, which no budget counts any more.
 	maxFresh = 16
 )
 

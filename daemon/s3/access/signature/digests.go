@@ -29,7 +29,7 @@ func (d digest) differs() bool { return d.want != nil && !bytes.Equal(d.Sum(nil)
 // digests compares a payload with all the sums that a request gives for it.
 type digests struct {
 	md5, payload, checksum digest
-	md5Hash                *md5lanes.Hash // that of md5
+	md5Hash                *md5lanes.Hash // md5.Hash, with its methods for lanes
 	algorithm              checksum.Algorithm
 	inTrailer              bool // the client's checksum follows the payload
 }
@@ -135,7 +135,7 @@ func (d *digests) expectChecksum(text string) error {
 const (
 	// hashStep is how much of a long read is hashed at a time.
 	hashStep = 128 << 10
-	// slowRead is the time from which a long read belongs to a slow upload. That waits for no others.
+	// An upload counts as slow if a long read takes slowRead or more. A slow upload does not wait for a lane.
 	slowRead = time.Second
 )
 

@@ -17,7 +17,8 @@ const (
 	laneCount = 8
 	// patience is how long a group waits for its last writes.
 	patience = 80 * time.Millisecond
-	// Uploads that count as fast may have stalled. So after maxLonelyGroups no write waits for restTime.
+	// Uploads that count as fast may have stalled. So when maxLonelyGroups in a row have had only one write, the
+	// lanes rest for restTime, and no write waits.
 	maxLonelyGroups = 3
 	restTime        = 2 * time.Second
 	// passLength is the most bytes of each lane in one pass. Go cannot interrupt assembly.
@@ -37,7 +38,7 @@ type Lanes struct {
 
 	mu           sync.Mutex
 	fastUploads  int
-	lonelyGroups int // in a row that have waited in vain for a second write
+	lonelyGroups int // how many groups in a row have waited in vain for a second write
 	restUntil    time.Time
 	open         *group // that is gathering; nil if none is
 }
