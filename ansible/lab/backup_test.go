@@ -25,7 +25,7 @@ func (x *story) restore() {
 
 	checkKey := x.addUndeclaredKey()
 	l := x.startLoad(addresses)
-	stopObjects, verifyObjects := x.startObjectLoad(addresses)
+	stopObjects, verifyObjects := x.startObjectLoad(addresses, smallFile)
 	l.Await(3 * roundsPerSecond)
 	first := x.runBackupService()
 	l.Await(2 * roundsPerSecond)

@@ -233,10 +233,16 @@ func (l *diskLoad) pause(do func()) {
 // underLoad calls do while clients work, and adds a row to the report. No request may fail or be slow, and no object be lost.
 func (h *diskHost) underLoad(what string, do func(*diskLoad)) {
 	h.t.Helper()
+	h.underLoadOf(100_000, what, do)
+}
+
+// underLoadOf is underLoad with objects of up to maxSize bytes.
+func (h *diskHost) underLoadOf(maxSize int, what string, do func(*diskLoad)) {
+	h.t.Helper()
 	folder := fmt.Sprint(time.Now().UnixNano(), "/")
 	l := &diskLoad{endpoint: testkit.Endpoint{Files: throughSDK + folder}}
 	l.Load = testkit.StartLoad(h.t, testkit.LoadOptions{
-		Endpoints: []testkit.Endpoint{l.endpoint}, Client: h.client(), Clients: 4, Pause: 200 * time.Millisecond, MaxSize: 100_000, DeleteEvery: 5,
+		Endpoints: []testkit.Endpoint{l.endpoint}, Client: h.client(), Clients: 4, Pause: 200 * time.Millisecond, MaxSize: maxSize, DeleteEvery: 5,
 	})
 	l.Await(roundsPerSecond)
 	longestStall := watchStalls()

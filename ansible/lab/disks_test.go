@@ -206,7 +206,7 @@ func (h *diskHost) addAndRemove() {
 
 // powerCut loses what no disk has synced, while requests are in flight.
 func (h *diskHost) powerCut() {
-	h.underLoad("after all disks have lost power", func(l *diskLoad) {
+	h.underLoadOf(largeObject, "after all disks have lost power", func(l *diskLoad) {
 		if h.isImage() {
 			h.sh("podman kill --signal KILL weedd &\nfor bay in " + strings.Join(slices.Collect(maps.Values(h.drives)), " ") + "; do ./lab eio ctl $bay & done; wait")
 			for disk, drive := range maps.Clone(h.drives) {

@@ -386,6 +386,8 @@ func (x *story) isWhole(host int) error {
 // allDown lets all hosts lose power under load. What was acknowledged is there
 // afterwards, and clients that go on trying notice a pause.
 func (x *story) allDown() {
+	_, verifyLargeObjects := x.startObjectLoad(addresses, largeObject)
+	defer verifyLargeObjects()
 	x.underLoad(addresses, func(*testkit.Load) {
 		x.power("powerloss", hosts)
 		x.power("start", hosts[:2])

@@ -410,7 +410,7 @@ func (x *story) copiesEqual() {
 
 func (x *story) badProgram() {
 	load := x.startLoad(addresses)
-	_, verifyObjects := x.startObjectLoad(addresses)
+	_, verifyObjects := x.startObjectLoad(addresses, smallFile)
 	good := x.version
 	x.version = "broken"
 	out, err := x.play("upgrade.yml")

@@ -16,6 +16,12 @@ import (
 
 const loadClients = 6
 
+// The most bytes in one upload of a load. Most objects of up to largeObject bytes are written with direct I/O.
+const (
+	smallFile   = 40_000
+	largeObject = 6 << 20
+)
+
 // A node holds a request for 10 s while something is missing, so a client waits longer.
 var client = &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{
 	DialContext:         (&net.Dialer{Timeout: time.Second}).DialContext,
@@ -30,7 +36,7 @@ const roundsPerSecond = 20
 func (x *story) startLoad(at []string) *testkit.Load {
 	return testkit.StartLoad(x.t, testkit.LoadOptions{
 		Endpoints: endpoints(at), Client: client, MoveOn: true,
-		Clients: loadClients, Pause: loadClients * time.Second / roundsPerSecond, MaxSize: 40_000, DeleteEvery: 5,
+		Clients: loadClients, Pause: loadClients * time.Second / roundsPerSecond, MaxSize: smallFile, DeleteEvery: 5,
 	})
 }
 
@@ -46,7 +52,7 @@ func endpoints(addresses []string) (all []testkit.Endpoint) {
 func (x *story) underLoad(at []string, do func(*testkit.Load)) {
 	x.t.Helper()
 	l := x.startLoad(at)
-	_, verifyObjects := x.startObjectLoad(at)
+	_, verifyObjects := x.startObjectLoad(at, smallFile)
 	l.Await(roundsPerSecond)
 	do(l)
 	l.Await(roundsPerSecond)

@@ -137,7 +137,7 @@ func (x *story) checkObjects() {
 }
 
 // startObjectLoad is startLoad for S3, if it is in use. verify stops the load, and checks its objects at every host.
-func (x *story) startObjectLoad(at []string) (stop, verify func()) {
+func (x *story) startObjectLoad(at []string, maxSize int) (stop, verify func()) {
 	if x.objects == nil {
 		return func() {}, func() {}
 	}
@@ -150,7 +150,7 @@ func (x *story) startObjectLoad(at []string) (stop, verify func()) {
 	}
 	l := testkit.StartLoad(x.t, testkit.LoadOptions{
 		Endpoints: gateways(at), Client: probe.Signing(client, appKey), MoveOn: true,
-		Clients: 2, Pause: 500 * time.Millisecond, MaxSize: 40_000, DeleteEvery: 5,
+		Clients: 2, Pause: 500 * time.Millisecond, MaxSize: maxSize, DeleteEvery: 5,
 	})
 	return func() { l.Stop() }, func() {
 		l.Verify(gateways(addresses)...)
