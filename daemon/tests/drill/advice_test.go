@@ -337,6 +337,8 @@ func (a advice) follow() bool {
 		return a.sure() && a.keepLivingCopy()
 	case says("or choose one of the copies") && a.catalogRestored && strings.Contains(a.What, ": cookies "): // an id was issued twice (limits 2 and 9)
 		return a.sure() && a.keepLivingCopy()
+	case strings.HasPrefix(a.Command, "weedd promote") && says("add --yes"):
+		return a.promote()
 	case says("permanently lost, and add --yes"):
 		return a.sure() && a.typeIn(a.Command+" --yes")
 	case says("stop weedd on the nodes that have a copy"):
@@ -352,6 +354,19 @@ func (a advice) follow() bool {
 	}
 	a.typeIn(a.Command)
 	return true
+}
+
+// promote gives up the copies in sync of one volume. The status names one volume after the other, and an operator who has
+// just made sure that the hosts are lost does not do so again for each.
+func (a advice) promote() bool {
+	if time.Since(a.promotedAt) < makingSure {
+		a.stood = makingSure
+	}
+	if !a.sure() {
+		return false
+	}
+	a.promotedAt = time.Now()
+	return a.typeIn(a.Command + " --yes")
 }
 
 // namedCopy returns the path without extension of the first file on d that the problem names; "" for none.

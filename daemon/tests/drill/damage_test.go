@@ -245,6 +245,9 @@ func restoreHost(w *world, h *host, s step) {
 	if h.snapshot == nil {
 		return
 	}
+	others := slices.DeleteFunc(w.present(), func(o *host) bool { return !o.master || o == h })
+	isCurrent := func(o *host) bool { return o.process != nil && time.Since(o.startedAt) > noticeTime }
+	mayFindOutdatedMajority := len(others) == 0 || slices.ContainsFunc(others, func(o *host) bool { return o.process == nil })
 	if s.pick%2 == 0 {
 		for _, other := range w.present() {
 			if other != h {
@@ -256,7 +259,7 @@ func restoreHost(w *world, h *host, s step) {
 	h.powerOff()
 	h.reap()
 	// No excuse: this only records the fault.
-	w.catalogRestored = w.catalogRestored || h.master && !slices.ContainsFunc(w.present(), func(o *host) bool { return o.master && o != h })
+	w.catalogRestored = w.catalogRestored || h.master && mayFindOutdatedMajority && !slices.ContainsFunc(others, isCurrent)
 	h.root = h.snapshot.root.Snapshot(0)
 	w.must(errors.Join(copyDir(h.raftDir(), h.snapshot.raft), copyDir(h.metadataDir(), h.snapshot.metadata)))
 	if h.master {

@@ -49,9 +49,10 @@ type world struct {
 
 	pausesOfMasters int       // see pauseAddedMasters
 	lastStart       time.Time // when the operator has last started a host
+	promotedAt      time.Time // when the operator has last promoted a copy
 
 	masterRestoredAt   time.Time // the last time
-	catalogRestored    bool      // the only master was restored, and started without weedd recover
+	catalogRestored    bool      // the only master was restored, or one while another was down and none was up to date (limit 2)
 	hasS3              bool
 	lacksPorts         bool // no master has the section [s3] just now
 	mayUseS3           bool // from the start, or from a step on
