@@ -10,13 +10,22 @@ import (
 	"time"
 
 	"weedd/daemon/config"
+	"weedd/volume/base/vfs"
 )
 
 const (
-	chunkSize = 256 << 10 // limits.file_size
+	chunkSize = 256 << 10 // limits.file_size, unless the story is large
 	stopLimit = 30 * time.Second
 	tokenKey  = "the key that signs the tokens of the drill"
 )
+
+// blobSize returns limits.file_size. That of a large story is long enough for padding and for the lanes of MD5.
+func (s shape) blobSize() int {
+	if s.large {
+		return vfs.MinDirect
+	}
+	return chunkSize
+}
 
 func (w *world) writeKeys() {
 	w.must(os.WriteFile(filepath.Join(w.dir, "cluster.key"), []byte(strings.Repeat("drill", 8)+"key=\n"), 0o600))
@@ -62,7 +71,7 @@ func (h *host) configure() config.Config {
 	}
 	add("roles = [%s]\ncluster_key = %q", strings.Join(roles, ", "), filepath.Join(w.dir, "cluster.key"))
 	add("[gossip]\njoin = [%s]", strings.Join(join, ", "))
-	add("[limits]\nfile_size = \"%dB\"\nstop = %q\nlane = %t", chunkSize, stopLimit, h.reloads%2 == 0)
+	add("[limits]\nfile_size = \"%dB\"\nstop = %q\nlane = %t", s.blobSize(), stopLimit, h.reloads%2 == 0)
 	if s.guards {
 		key := filepath.Join(w.dir, "token.key")
 		add("[access]\nwrite_key = %q\nread_key = %[1]q\nloopback = false", key)

@@ -30,13 +30,23 @@ var themes = []theme{
 // draw returns the story of a seed.
 func draw(seed uint64) story {
 	if seed >= firstMachineSeed {
-		return drawMachine(seed)
+		return useLongBlobs(seed, drawMachine(seed))
 	}
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
 	s = addSmallDisks(seed, addTeamSteps(seed, addS3(seed, s)))
 	s = limitOpenFiles(seed, addPairs(seed, addTargets(seed, addEncryption(seed, addAddresses(seed, s)))))
-	return useDefaultGrowth(seed, addSecretChanges(seed, addRotations(seed, addSiteLosses(seed, addBackupDamage(seed, addKeyLoss(seed, s))))))
+	s = useDefaultGrowth(seed, addSecretChanges(seed, addRotations(seed, addSiteLosses(seed, addBackupDamage(seed, addKeyLoss(seed, s))))))
+	return useLongBlobs(seed, s)
+}
+
+// useLongBlobs makes half of the further stories with S3 large, if their disks have the room.
+func useLongBlobs(seed uint64, s story) story {
+	if seed > fixedSeeds && seed/8%2 == 0 && s.shape.s3 && !s.shape.mayLackRoom() {
+		habits := slices.DeleteFunc(strings.Split(s.shape.clients, ","), func(habit string) bool { return habit == "chunks" })
+		s.shape.large, s.shape.volumeMiB, s.shape.clients = true, 8, strings.Join(habits, ",")
+	}
+	return s
 }
 
 // useDefaultGrowth gives some stories six writable volumes, with which S3 keeps one from each node to each other.

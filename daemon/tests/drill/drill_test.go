@@ -186,6 +186,7 @@ func shorten(s story, fails func(story) bool) story {
 	}
 	try(func(s *story) { s.shape.clients = "" })
 	try(func(s *story) { s.shape.guards, s.shape.tight, s.shape.codeAfter = false, false, 0 })
+	try(func(s *story) { s.shape.large = false })
 	try(func(s *story) { s.shape.team = false })
 	try(func(s *story) { s.shape.sealed = false })
 	try(func(s *story) { s.shape.events = false })

@@ -15,6 +15,8 @@ import (
 
 // objects is what S3 has promised, and what faults have taken from that. Safe for concurrent use.
 type objects struct {
+	blobSize int
+
 	mu      sync.Mutex
 	folders []*folder
 	active  [2]*folder        // those that clients write to
@@ -49,8 +51,8 @@ type survey struct {
 	intact map[blobID]bool
 }
 
-func newObjects() *objects {
-	return &objects{bodies: map[string][]byte{}, mustBeSealed: map[content]bool{}, unsafe: map[blobID]bool{}, broken: map[volume.ID]bool{}}
+func newObjects(blobSize int) *objects {
+	return &objects{blobSize: blobSize, bodies: map[string][]byte{}, mustBeSealed: map[content]bool{}, unsafe: map[blobID]bool{}, broken: map[volume.ID]bool{}}
 }
 
 func etagOf(data []byte) string { return fmt.Sprintf("%x", md5.Sum(data)) }

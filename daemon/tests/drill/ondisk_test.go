@@ -57,7 +57,7 @@ type record struct {
 
 // parseLog returns the intact records of a .dat. It finds its way back after damage and holes.
 func parseLog(log []byte) (records []record) {
-	const header, trailer = 16, 12
+	const header, trailer, maxLabel = 16, 12, 1024 + 4096 // with its padding
 	inStep := true // a tombstone has no checksum that proves it
 	for at := int64(8); at+header+trailer <= int64(len(log)); {
 		b := log[at:]
@@ -65,7 +65,7 @@ func parseLog(log []byte) (records []record) {
 		size, length := int64(binary.BigEndian.Uint32(b[12:])), int64(binary.BigEndian.Uint32(b[header:]))
 		r.end = at + (header+size+trailer)/8*8 + 8
 		switch {
-		case r.key == 0 || r.end > int64(len(log)) || size == 0 && !inStep || size > 0 && (length+5 > size || size-length > 1024):
+		case r.key == 0 || r.end > int64(len(log)) || size == 0 && !inStep || size > 0 && (length+5 > size || size-length > maxLabel):
 			at, inStep = at+8, false
 			continue
 		case size == 0:

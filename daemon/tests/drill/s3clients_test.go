@@ -250,7 +250,24 @@ func (c *s3Clients) crowd() {
 		})
 	}
 	c.w.team.crowd(writeTime)
+	if c.w.shape.large {
+		c.uploadBackups(writeTime)
+	}
 	time.Sleep(writeTime)
+}
+
+// uploadBackups starts uploads of a long blob and a half. They begin together at one gateway, so their second blobs share its lanes.
+func (c *s3Clients) uploadBackups(within time.Duration) {
+	gateway := oneOf(c.random, c.w.addresses.Load().gateways...)
+	delay := time.Duration(c.random.Int64N(int64(within)))
+	for range 5 {
+		r := c.newRandom()
+		c.w.clients.running.Go(func() {
+			time.Sleep(delay)
+			body := randomData(r, c.model.blobSize*3/2+r.IntN(4000))
+			c.put(gateway, c.model.toWrite(r), access{key: r.IntN(folderKeys)}, s3Request{body: body})
+		})
+	}
 }
 
 func (c *s3Clients) delete(gateway string, f *folder, a access) bool {

@@ -271,7 +271,7 @@ func (m *objects) demandSealing() {
 // noteFirstBlobLocked notes whether the beginning of a body may ever be on a disk as it is. The parts of an upload were sent
 // before its ETag is known, and among the shortest bodies two might have one checksum.
 func (m *objects) noteFirstBlobLocked(etag string, data []byte) {
-	first := contentOf(data[:min(len(data), chunkSize)])
+	first := contentOf(data[:min(len(data), m.blobSize)])
 	if _, isKnown := m.mustBeSealed[first]; !isKnown {
 		m.mustBeSealed[first] = m.isSealing && !strings.Contains(etag, "-") && len(data) > 16
 	}

@@ -264,7 +264,11 @@ func fillBucket(w *world, _ *host, s step) {
 		w.s3.put(gateway, f, access{key: 0}, s3Request{body: drawBody(r), header: map[string]string{
 			"Content-Type": "text/plain", "x-amz-meta-story": "drill", "x-amz-tagging": "kind=kept", "x-amz-acl": "public-read",
 		}})
-		w.s3.put(gateway, f, access{key: 1}, s3Request{body: largeBody(r)})
+		body := largeBody(r)
+		if w.shape.large { // a salvage owes only objects of one blob
+			body = randomData(r, w.shape.blobSize())
+		}
+		w.s3.put(gateway, f, access{key: 1}, s3Request{body: body})
 		switch s.pick % 4 {
 		case 1:
 			w.s3.put(gateway, f, access{key: 2}, s3Request{body: randomData(r, 14*chunkSize-100)})

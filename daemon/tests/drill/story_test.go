@@ -45,6 +45,7 @@ type shape struct {
 	openFiles   int    // that the volumes of a host keep open; 0 is no limit
 	team        bool   // S3 is also used with versions, locks, lifecycle rules, quotas and policies
 	small       bool   // the disks are small, and volumes and garbage have their default limits
+	large       bool   // each fault meets uploads of long blobs; the clients must not have the habit "chunks"
 	nightly     bool   // a backup and a prune come between a loss of S3 and the advice
 	names       bool   // each host has the setting name
 	tried       bool   // the cluster for the last backup is tried out before the restore
@@ -75,6 +76,7 @@ func (s *shape) flags() *flag.FlagSet {
 	f.IntVar(&s.openFiles, "open-files", 0, "")
 	f.BoolVar(&s.team, "team", false, "")
 	f.BoolVar(&s.small, "small", false, "")
+	f.BoolVar(&s.large, "large", false, "")
 	f.BoolVar(&s.nightly, "nightly", false, "")
 	f.BoolVar(&s.names, "names", false, "")
 	f.BoolVar(&s.tried, "tried", false, "")

@@ -115,7 +115,7 @@ var (
 )
 
 func newWorld(s shape, dir string, j *journal, net *faultnet.Network) *world {
-	w := &world{shape: s, dir: dir, net: net, journal: j, objects: newObjects(), hasS3: s.s3}
+	w := &world{shape: s, dir: dir, net: net, journal: j, objects: newObjects(s.blobSize()), hasS3: s.s3}
 	w.net.SetDefault(lan)
 	w.files, w.operator, w.clients, w.backups = newFiles(w), newOperator(w), newClients(w), &backups{w: w}
 	w.s3, w.team = newS3Clients(w), newTeam(w)
