@@ -87,6 +87,7 @@ func (x *story) faults() {
 			if r := x.fault(f, uint64(i)); r != nil {
 				reports = append(reports, r)
 			}
+			client.CloseIdleConnections() // a host that has lost power would reset them at the next upload
 			x.whole(hosts[0])
 		})
 	}
