@@ -388,8 +388,8 @@ func (x *story) isWhole(host int) error {
 // afterwards, and clients that go on trying notice a pause.
 func (x *story) allDown() {
 	_, verifyLargeObjects := x.startObjectLoad(addresses, largeObject)
-	defer verifyLargeObjects()
 	x.underLoad(addresses, func(*testkit.Load) {
+		defer verifyLargeObjects()
 		x.power("powerloss", hosts)
 		x.power("start", hosts[:2])
 		x.eventually(30*time.Second, "two hosts take uploads", func() error { return x.uploads(0) })
