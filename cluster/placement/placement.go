@@ -125,7 +125,7 @@ type Stray struct {
 type Settings struct {
 	VolumeLimit  int64         // bytes of .dat beyond which a volume is full; default 30 GiB
 	RepairAfter  time.Duration // how long a holder may be down before its copy is rebuilt elsewhere; default 10 min
-	NewTimeout   time.Duration // how long a holder of a new volume may be down before the volume is abandoned; default 2 s
+	NewTimeout   time.Duration // how long a holder of a new volume may be down, or not ready, before the volume is abandoned; default 2 s
 	RepairCopies int           // how many copies one node may rebuild at a time; default 4
 	NoAdopt      bool          // master.adopt is false: SeaweedFS's files are served, but not adopted
 	AdoptWait    time.Duration // how long copies of a foreign volume on other nodes are waited for; default 5 s

@@ -490,6 +490,8 @@ func TestSettle(t *testing.T) {
 	young := two
 	young.State = volume.StateNew
 	joining := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1"), Joining: hs("2.2")}
+	halfMade := vol(young, rep("1", 1, "healthy"))
+	halfMade.InStateFor = 3 * time.Second
 	condemned := func(e volume.Entry, copies ...string) placement.Volume {
 		v := vol(e, rep("2", 2, "healthy"))
 		v.Unfit = hs(copies...)
@@ -506,6 +508,9 @@ func TestSettle(t *testing.T) {
 		{"a report of another copy opens nothing", all("1", "2"), vol(young, rep("1", 1, "healthy"), rep("2", 9, "healthy")), ""},
 		{"a new volume waits for a holder that went a moment ago", []placement.Node{node("a/r/1", 1), gone(node("a/r/2", 1), time.Second)}, vol(young, rep("1", 1, "healthy")), ""},
 		{"a new volume ends when a holder stays away", []placement.Node{node("a/r/1", 1), gone(node("a/r/2", 1), 3*time.Second)}, vol(young, rep("1", 1, "healthy")), "delete"},
+		{"a new volume waits longer for a holder that is ready", all("1", "2"), halfMade, ""},
+		{"but not for one that is not", []placement.Node{node("a/r/1", 1), starting(node("a/r/2", 1))}, halfMade, "delete"},
+		{"unless that has its copy", []placement.Node{starting(node("a/r/1", 1)), node("a/r/2", 1)}, halfMade, ""},
 		{"a new volume ends when a copy fails", all("1", "2"), vol(young, rep("2", 2, "failed")), "delete"},
 		{"a follower that is away stays in sync", []placement.Node{node("a/r/1", 9), gone(node("a/r/2", 9), time.Minute), node("a/r/3", 9)}, vol(two), ""},
 		{"a primary that is gone is followed by a copy in sync", []placement.Node{gone(node("a/r/1", 9), time.Second), node("a/r/2", 9)}, vol(two), "2: 2.2 | 1.1 open"},

@@ -305,7 +305,7 @@ func (p *planner) reachedSizeLimit(vol *Volume) bool {
 // one of them cannot make its copy. No file id was given out for it, so nothing is lost.
 func (p *planner) reconcileNew(vol *Volume) (Step, bool) {
 	e := vol.Entry
-	ready, timeout := true, 5*p.settings.NewTimeout
+	ready, timeout := true, p.settings.NewTimeout
 	if e.Restoring != nil {
 		timeout *= restoreCreationFactor
 	}
@@ -316,8 +316,10 @@ func (p *planner) reconcileNew(vol *Volume) (Step, bool) {
 			why = fmt.Sprintf("node %s could not create its copy: %s", h.Node, vol.describeBad(h))
 		case !p.isAlive(h) && p.awayFor(h) > p.settings.NewTimeout:
 			why = fmt.Sprintf("node %s went down before the volume was opened", h.Node)
-		case vol.InStateFor > timeout && !vol.isHealthy(h):
-			why = fmt.Sprintf("node %s has not created its copy within %v", h.Node, timeout)
+		case vol.InStateFor > timeout && !vol.isHealthy(h) && p.isAlive(h) && !p.byID[h.Node].Ready:
+			why = fmt.Sprintf("node %s is not ready, and has not created its copy", h.Node)
+		case vol.InStateFor > 5*timeout && !vol.isHealthy(h):
+			why = fmt.Sprintf("node %s has not created its copy within %v", h.Node, 5*timeout)
 		}
 		if why != "" {
 			return deletionStep(e.Volume, why), true
