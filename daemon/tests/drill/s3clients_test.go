@@ -251,13 +251,13 @@ func (c *s3Clients) crowd() {
 	}
 	c.w.team.crowd(writeTime)
 	if c.w.shape.large {
-		c.uploadBackups(writeTime)
+		c.uploadLongBlobs(writeTime)
 	}
 	time.Sleep(writeTime)
 }
 
-// uploadBackups starts uploads of a long blob and a half. They begin together at one gateway, so their second blobs share its lanes.
-func (c *s3Clients) uploadBackups(within time.Duration) {
+// uploadLongBlobs starts uploads of a long blob and a half. They begin together at one gateway, so their second blobs share its lanes.
+func (c *s3Clients) uploadLongBlobs(within time.Duration) {
 	gateway := oneOf(c.random, c.w.addresses.Load().gateways...)
 	delay := time.Duration(c.random.Int64N(int64(within)))
 	for range 5 {
