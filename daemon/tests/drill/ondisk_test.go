@@ -58,7 +58,7 @@ type record struct {
 // parseLog returns the intact records of a .dat. It finds its way back after damage and holes.
 func parseLog(log []byte) (records []record) {
 	const header, trailer, maxLabel = 16, 12, 1024 + 4096 // with its padding
-	inStep := true // a tombstone has no checksum that proves it
+	inStep := true                                        // a tombstone has no checksum that proves it
 	for at := int64(8); at+header+trailer <= int64(len(log)); {
 		b := log[at:]
 		r := record{key: volume.Key(binary.BigEndian.Uint64(b[4:])), dataAt: at + header + 4}
