@@ -22,6 +22,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/diskset"
 	"weedd/volume/base/testkit"
+	"weedd/volume/base/vfs"
 )
 
 func must[T any](v T, err error) T {
@@ -222,7 +223,7 @@ func TestOnlyADeviceThatCompletesNothingIsStalled(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, got := newStallWatch(), false
 			for second := range 60 {
-				w.counters = func(string) string { return fmt.Sprintf(c.stat+"\n", second/c.each) }
+				w.requests = func(string) vfs.Requests { return vfs.ParseRequests(fmt.Sprintf(c.stat+"\n", second/c.each)) }
 				got = w.isStalled([]string{"sda"}) || got
 				time.Sleep(time.Second)
 			}

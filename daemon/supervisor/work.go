@@ -14,6 +14,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/diskset"
 	"weedd/volume/base/pace"
+	"weedd/volume/base/progress"
 	"weedd/volume/base/vfs"
 )
 
@@ -28,7 +29,7 @@ type WorkOptions struct {
 	Reloaded func(config.Config)
 }
 
-// hangsAfter is how long a look at a disk may take.
+// hangsAfter is how long a look at a disk may take, unless the disk completes other requests meanwhile.
 const hangsAfter = 2 * time.Second
 
 // work is the state of a worker, in its own process. Its goroutines may hang on the disk, except the one that runs Work.
@@ -40,6 +41,7 @@ type work struct {
 	news        latest[struct{}] // there is something to report; put only under mu
 	toWrite     latest[order]
 	ended       chan error // of the node
+	pulse       vfs.Pulse
 
 	mu        sync.Mutex
 	order     order
@@ -122,11 +124,19 @@ func (w *work) newReport() (r report, isKnown bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r = w.report
-	if !w.lookingAt.IsZero() && time.Since(w.lookingAt) > hangsAfter {
+	if w.lookHangsLocked() {
 		r.Sight.Path, r.Sight.Trouble, r.Sight.Why = w.path, cluster.DiskHanging, "it does not respond"
 		return r, true
 	}
 	return r, r.Sight.Path != ""
+}
+
+func (w *work) lookHangsLocked() bool {
+	if w.lookingAt.IsZero() {
+		return false
+	}
+	silentFor := time.Since(progress.Latest(w.lookingAt, w.pulse.LastBeat()))
+	return silentFor > hangsAfter || time.Since(w.lookingAt) > progress.MaxPatience
 }
 
 // watchDisk looks at the disk again and again, and writes to it what is ordered.
@@ -141,6 +151,7 @@ func (w *work) watchDisk() {
 		s.Place = last.Place
 		if s.Roster == nil || s.Node != last.Node { // the place of a disk in use does not change
 			s.Place = diskset.PlaceOf(w.path)
+			w.pulse.Feel(vfs.OS{}, w.path)
 		}
 		if s.Trouble == "" && devices.isStalled(s.Place.Devices) {
 			s.Trouble, s.Why = cluster.DiskHanging, "its device completes no requests"

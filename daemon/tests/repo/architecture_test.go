@@ -71,7 +71,7 @@ var layers = []layer{
 	{name: "the command line", packages: []string{"daemon/cli"}},
 	{name: "programs", closed: true, packages: []string{"daemon/weedd", "daemon/cabundle", "volume/volumepb/generate"}},
 	{name: "for tests", packages: []string{
-		"volume/base/vfs/faultfs", "volume/base/vnet/faultnet", "volume/base/testkit", "volume/volumetest",
+		"volume/base/vfs/faultfs", "volume/base/vfs/harddisk", "volume/base/vnet/faultnet", "volume/base/testkit", "volume/volumetest",
 		"volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/cli/clitest", "ansible/lab",
 		"daemon/tests/apidocs", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/daemontest",
 		"daemon/tests/drill", "daemon/tests/e2e", "daemon/tests/goapi", "daemon/tests/helm", "daemon/tests/interop",
@@ -97,6 +97,7 @@ var owners = map[string][]string{
 	"github.com/coreos/go-systemd/v22":    {"daemon", "daemon/supervisor"},
 	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "daemon/tests/bench"},
 	"github.com/golang-jwt/jwt/v5":        {"volume/web/access"},
+	"github.com/hanwen/go-fuse/v2":        {"volume/base/vfs/harddisk"},
 	"golang.org/x/image":                  {"volume/picture"},
 	"go.opentelemetry.io/otel":            {"volume/base/trace"},
 	"github.com/spf13/cobra": {

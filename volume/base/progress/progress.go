@@ -100,7 +100,12 @@ func (n notifier) onProgress(at time.Time) {
 // Limit is like context.WithTimeout, but d counts from the last progress. Without any, it counts
 // from now. The context has no deadline of its own.
 func Limit(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	l := &limit{outer: listenerOf(parent), timeout: d, done: make(chan struct{}), progressAt: time.Now()}
+	return LimitBy(parent, nil, d)
+}
+
+// LimitBy is Limit for work that waits for disks. Before the context would end, the yardstick may stretch d.
+func LimitBy(parent context.Context, disks *Yardstick, d time.Duration) (context.Context, context.CancelFunc) {
+	l := &limit{outer: listenerOf(parent), disks: disks, timeout: d, done: make(chan struct{}), progressAt: time.Now()}
 	l.Context, l.cancel = context.WithCancelCause(parent)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -125,10 +130,11 @@ func Failed(ctx context.Context) {
 	if l.firstFailedAt.IsZero() {
 		l.firstFailedAt = time.Now()
 	}
-	over := time.Since(l.firstFailedAt) >= l.timeout
+	timeout := l.disks.Stretch(l.timeout)
+	over := time.Since(l.firstFailedAt) >= timeout
 	l.mu.Unlock()
 	if over {
-		l.end(stalledError(l.timeout))
+		l.end(stalledError(timeout.Round(time.Millisecond)))
 	}
 }
 
@@ -145,7 +151,8 @@ func (stalledError) Is(target error) bool { return target == context.DeadlineExc
 type limit struct {
 	context.Context
 	cancel  context.CancelCauseFunc
-	outer   listener // may be nil
+	outer   listener   // may be nil
+	disks   *Yardstick // may be nil
 	timeout time.Duration
 	done    chan struct{}
 
@@ -169,13 +176,14 @@ func (l *limit) onProgress(at time.Time) {
 // progress, and else sets the timer to the rest. So reports of progress need not touch the timer.
 func (l *limit) checkStalled() {
 	l.mu.Lock()
-	left := l.timeout - time.Since(l.progressAt)
+	timeout := l.disks.Stretch(l.timeout)
+	left := timeout - time.Since(l.progressAt)
 	if left > 0 && l.err == nil {
 		l.timer.Reset(left)
 	}
 	l.mu.Unlock()
 	if left <= 0 {
-		l.end(stalledError(l.timeout))
+		l.end(stalledError(timeout.Round(time.Millisecond)))
 	}
 }
 

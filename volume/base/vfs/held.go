@@ -341,6 +341,9 @@ func (f *TrackedFile) Size() (int64, error) {
 // DropCache implements File.
 func (f *TrackedFile) DropCache(off, n int64) { f.current().DropCache(off, n) }
 
+// Prefetch implements Prefetcher.
+func (f *TrackedFile) Prefetch(off, n int64) { Prefetch(f.current(), off, n) }
+
 // Close implements File.
 func (f *TrackedFile) Close() error {
 	f.fs.mu.Lock()

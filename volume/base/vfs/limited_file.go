@@ -282,6 +282,14 @@ func (f *limitedFile) DropCache(off, n int64) {
 	})
 }
 
+// Prefetch implements Prefetcher.
+func (f *limitedFile) Prefetch(off, n int64) {
+	_ = f.peek(func(inner Identified) error { // the read that follows has the error
+		Prefetch(inner, off, n)
+		return nil
+	})
+}
+
 // Is reports whether path leads to the file.
 func (f *limitedFile) Is(path string) (is bool, err error) {
 	err = f.peek(func(inner Identified) (err error) {

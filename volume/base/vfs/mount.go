@@ -84,19 +84,24 @@ func (m Mount) ID() string { return cmp.Or(m.Pool(), m.number) }
 // kernel does not tell them, as for ZFS, NFS and tmpfs.
 func (m Mount) Disks() []string { return m.disksIn("/sys") }
 
-// disksIn is Disks, with sysfs mounted at sys. It does not use dev/block there, which podman hides.
+// disksIn is Disks, with sysfs mounted at sys.
 func (m Mount) disksIn(sys string) (disks []string) {
-	var devices []string
-	if m.Kind == "btrfs" { // its number is that of no device
-		devices = btrfsDevices(sys, m.Source)
-	} else if name := findDevice(sys, "dev", m.number); name != "" {
-		devices = []string{name}
-	}
-	for _, name := range devices {
+	for _, name := range m.devicesIn(sys) {
 		disks = append(disks, disksBelow(filepath.Join(sys, "class/block", name))...)
 	}
 	slices.Sort(disks)
 	return slices.Compact(disks)
+}
+
+// devicesIn names the block devices from which the file system is mounted. It does not use dev/block in sysfs, which podman hides.
+func (m Mount) devicesIn(sys string) []string {
+	if m.Kind == "btrfs" { // its number is that of no device
+		return btrfsDevices(sys, m.Source)
+	}
+	if name := findDevice(sys, "dev", m.number); name != "" {
+		return []string{name}
+	}
+	return nil
 }
 
 // findDevice returns the kernel's name for the block device whose file in sysfs has that text; "" for none.

@@ -239,6 +239,27 @@ func (f osFile) DropCache(off, n int64) {
 	_ = f.control("forget", func(fd int) error { return unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) })
 }
 
+// prefetchStep is the default readahead of a device. The kernel cuts each advice down to that, or to its largest request.
+const prefetchStep = 128 << 10
+
+// prefetching has a mutex for each device, by its number. Without it the steps of two files would alternate in its queue.
+var prefetching sync.Map
+
+// Prefetch is posix_fadvise.
+func (f osFile) Prefetch(off, n int64) {
+	_ = f.control("prefetch", func(fd int) error {
+		var stat unix.Stat_t
+		err := unix.Fstat(fd, &stat)
+		turn, _ := prefetching.LoadOrStore(stat.Dev, new(sync.Mutex))
+		turn.(*sync.Mutex).Lock()
+		defer turn.(*sync.Mutex).Unlock()
+		for at := off; at < off+n && err == nil; at += prefetchStep {
+			err = unix.Fadvise(fd, at, min(prefetchStep, off+n-at), unix.FADV_WILLNEED)
+		}
+		return err
+	})
+}
+
 // control makes a system call on f, and repeats it if a signal interrupts it.
 func (f osFile) control(op string, do func(fd int) error) error {
 	conn, err := f.SyscallConn()

@@ -69,6 +69,17 @@ type File interface {
 	Size() (int64, error)
 }
 
+// A Prefetcher is a File that can read ahead.
+type Prefetcher interface{ Prefetch(off, n int64) }
+
+// Prefetch has the disk begin to read n bytes at off into the page cache, if f can. A hard disk then reads them in one
+// sweep. Readers that ask for piece after piece would make it jump between them.
+func Prefetch(f io.ReaderAt, off, n int64) {
+	if p, ok := f.(Prefetcher); ok {
+		p.Prefetch(off, n)
+	}
+}
+
 // Info describes a file.
 type Info struct {
 	Size     int64

@@ -70,6 +70,7 @@ type FS struct {
 	rng      *rand.Rand
 	crashed  bool
 	ops      int
+	delayed  uint64 // operations that have ended after a delay
 	fault    func(Op) error
 	hang     func(Op) <-chan struct{}
 	delay    func(Op) time.Duration

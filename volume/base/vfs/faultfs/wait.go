@@ -19,6 +19,19 @@ func (fs *FS) SetDelay(f func(Op) time.Duration) {
 	fs.delay = f
 }
 
+// CounterOf implements vfs.Counter. It counts the operations that have taken time, as if the others were served from memory.
+func (m Mounts) CounterOf(path string) func() uint64 {
+	fs, _ := m.resolve(path)
+	return func() uint64 {
+		if fs == nil {
+			return 0
+		}
+		fs.mu.Lock()
+		defer fs.mu.Unlock()
+		return fs.delayed
+	}
+}
+
 // waitLocked lets op hang and take its time. It releases the mutex meanwhile.
 func (fs *FS) waitLocked(op Op) {
 	if fs.hang != nil {
@@ -31,6 +44,7 @@ func (fs *FS) waitLocked(op Op) {
 			timer := time.NewTimer(d)
 			defer timer.Stop()
 			receiveLocked(fs, timer.C)
+			fs.delayed++
 		}
 	}
 }
