@@ -176,7 +176,7 @@ func (v *volumeRole) setLimits(d *Daemon, cfg config.Config) {
 	v.api.SetLimits(d.volumeLimits(cfg))
 	v.service.SetFileLimit(int64(cfg.Limits.FileSize))
 	v.server.SetHold(cfg.Limits.Hold)
-	v.server.SetRepair(int64(cfg.Volume.RepairRate))
+	v.server.SetRepair(int64(cfg.Volume.RepairRate), false)
 }
 
 // volumeLimits returns the limits of the public API.

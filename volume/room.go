@@ -64,4 +64,6 @@ type Room struct {
 	Taken bool
 	// MaxVolume is the size up to which the disk always keeps the room for a volume.
 	MaxVolume int64
+	// InReserve says that no more is free than what volumes must leave to the metadata of S3.
+	InReserve bool
 }

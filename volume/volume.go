@@ -213,6 +213,9 @@ func (e Entry) MinCopies() int {
 	return least(e.Spec.Placement)
 }
 
+// LacksThirdCopy reports whether at most two copies are in sync, although the replication asks for more.
+func (e *Entry) LacksThirdCopy() bool { return len(e.InSync) < 3 && e.Spec.Placement.Copies() > 2 }
+
 // LacksSecondCopy reports whether at most one copy is in sync, although the replication asks for more.
 func (e *Entry) LacksSecondCopy() bool { return len(e.InSync) < 2 && e.Spec.Placement.Copies() > 1 }
 
@@ -282,12 +285,13 @@ type CopyReport struct {
 	Leads        bool      `json:"leads"`               // it is the primary and accepts writes
 	Committed    int64     `json:"committed"`           // bytes of .dat known durable on every in-sync copy
 	Size         int64     `json:"size"`                // bytes of .dat
-	Receiving    int64     `json:"receiving,omitempty"` // bytes of a long record that have arrived, while the rest has not
+	Receiving    int64     `json:"receiving,omitempty"` // bytes of a long record or of new shards that have arrived, while the rest has not
 	Files        uint64    `json:"files"`               // files in the index, including overwritten and deleted ones
 	Deleted      uint64    `json:"deleted"`
 	DeletedB     int64     `json:"deleted_bytes"`
 	MaxKey       Key       `json:"max_key"`
 	Modified     time.Time `json:"modified"`
+	Uploaded     time.Time `json:"uploaded,omitzero"` // see Stats
 	Revision     uint16    `json:"revision"`          // compaction revision of the super block
 	Version      int       `json:"version,omitempty"` // of the records, if they are not of version 3
 	ReadOnly     bool      `json:"readonly,omitempty"`
@@ -349,12 +353,14 @@ type Stats struct {
 	MaxKey   Key
 	Size     int64     // of .dat
 	Modified time.Time // when a record was last appended
+	Uploaded time.Time // if only deletions have been appended since some time, that time; else zero
 	Revision uint16    // compaction revision of the super block
 }
 
 // With returns r with the figures of s.
 func (r CopyReport) With(s Stats) CopyReport {
 	r.Files, r.Deleted, r.DeletedB, r.MaxKey, r.Size, r.Modified, r.Revision = s.Files, s.Deleted, s.DeletedB, s.MaxKey, s.Size, s.Modified, s.Revision
+	r.Uploaded = s.Uploaded
 	return r
 }
 
@@ -372,6 +378,8 @@ type DiskReport struct {
 	Full    bool     `json:"full,omitempty"`   // Fenced only for lack of space: nothing new is put there, everything else continues
 	// MinFreeB must be free, besides the room for a compaction, for a full directory to take new files again. It is 0 before 0.6.0.
 	MinFreeB uint64 `json:"min_free_bytes,omitempty"`
+	// KeptB is that room for a compaction. It may be 0 while more than 128 GiB are free.
+	KeptB uint64 `json:"kept_bytes,omitempty"`
 }
 
 // SpareSlots is how many free slots a directory without a Max reports: enough
@@ -464,6 +472,8 @@ type Orders struct {
 	Replaces []string `json:"replaces,omitempty"`
 	// Unhurried says that no full disk and no repair waits for a compaction. It holds until the next orders.
 	Unhurried bool `json:"unhurried,omitempty"`
+	// Freeable has for each directory the bytes that compactions will free when they are needed. It holds as long.
+	Freeable map[string]int64 `json:"freeable,omitempty"`
 }
 
 // DrainOrder says which parts of a node are being drained. No new copy is put
@@ -593,6 +603,8 @@ type PutResult struct {
 	// AloneIn is the epoch in which the primary has acknowledged the write as the only copy in sync, although the
 	// replication asks for more. It is 0 otherwise, and from nodes before 0.5.0.
 	AloneIn Epoch `json:"alone_in,omitempty"`
+	// NoThirdIn is the same for a write that has fewer than three copies. It is 0 from nodes before 0.6.0.
+	NoThirdIn Epoch `json:"no_third_in,omitempty"`
 }
 
 // EpochStart gives the offset in .dat from which a copy's bytes belong to an
@@ -614,4 +626,10 @@ type Compaction struct {
 	At            int64     `json:"at"`         // a committed length of .dat, in bytes
 	Clock         time.Time `json:"clock"`
 	MissingShards uint32    `json:"gone,omitempty"` // see Rewrite
+}
+
+// JoinsRebuild reports whether new copies and shards of the volume bring back lost redundancy, or that of a drained
+// node. Otherwise they serve a move, a restore, or a conversion.
+func (e Entry) JoinsRebuild() bool {
+	return len(e.Leaving) == 0 && e.Restoring == nil && (e.Coding == nil || e.Coding.Stage == CodingDone)
 }

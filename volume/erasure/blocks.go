@@ -81,6 +81,12 @@ func (f *File) CheckBlock(shard int, n int64, throttle func(n int) error) (bool,
 	return good, err
 }
 
+// DropBlock takes a block of a shard that is here out of the page cache.
+func (f *File) DropBlock(shard int, n int64) {
+	from, to := f.Span(shard, n)
+	f.shards[shard].DropCache(from, to-from)
+}
+
 func (f *File) recordVerdict(b block, good bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

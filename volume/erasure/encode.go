@@ -8,6 +8,7 @@ import (
 	"github.com/klauspost/reedsolomon"
 
 	"weedd/volume"
+	"weedd/volume/base/vfs"
 )
 
 // Encoder splits a .dat into shards. Their bytes depend only on those of .dat and on the
@@ -17,6 +18,7 @@ type Encoder struct {
 	parity int
 	code   reedsolomon.Encoder
 	dat    io.ReaderAt
+	ahead  []vfs.ReadAhead // by data shard, whose large blocks lie far apart
 }
 
 // NewEncoder returns an Encoder for the first l.Size bytes of dat.
@@ -28,7 +30,7 @@ func NewEncoder(dat io.ReaderAt, l Layout) (*Encoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Encoder{l.geometry(), l.Parity, code, dat}, nil
+	return &Encoder{l.geometry(), l.Parity, code, dat, make([]vfs.ReadAhead, l.Data)}, nil
 }
 
 // Length is that of each shard.
@@ -109,6 +111,7 @@ func (e *Encoder) readData(p []byte, shard int, at int64) error {
 		part := p[:min(int64(len(p)), left)]
 		n := max(min(int64(len(part)), e.size-off), 0)
 		if n > 0 {
+			e.ahead[shard].Before(e.dat, off)
 			got, err := e.dat.ReadAt(part[:n], off)
 			if int64(got) < n {
 				if err == nil || errors.Is(err, io.EOF) {

@@ -65,6 +65,7 @@ type localShards struct {
 	shards []vfs.File // nil for those that are missing
 	code   reedsolomon.Encoder
 	sums   *Sums
+	ahead  []vfs.ReadAhead // by shard
 
 	mu      sync.Mutex // not held during I/O; guards what follows
 	checked map[block]verdict
@@ -84,6 +85,7 @@ func Open(o Options) (_ *File, err error) {
 			err = errors.Join(err, f.Close())
 		}
 	}()
+	f.ahead = make([]vfs.ReadAhead, len(f.shards))
 	var refused []error
 	lengths := make([]int64, len(f.shards))
 	for i, path := range o.Shards {
@@ -242,11 +244,20 @@ func (f *File) ReadShard(p []byte, shard int, at int64, check bool) error {
 	if check && f.isBad(shard, at, int64(len(p)), true) {
 		return fmt.Errorf("%w: shard %d fails its checksum", volume.ErrCorrupt, shard)
 	}
-	_, err := f.shards[shard].ReadAt(p, at)
+	_, err := f.readLocal(p, shard, at)
 	if errors.Is(err, syscall.EIO) {
 		return fmt.Errorf("%w: shard %d: %w", volume.ErrCorrupt, shard, err)
 	}
 	return err
+}
+
+// readLocal reads from the file of a shard. Whoever reads a long piece wants the next ones too, but asks for one at a
+// time, perhaps from another node.
+func (f *File) readLocal(p []byte, shard int, at int64) (int, error) {
+	if len(p) >= pieceSize {
+		f.ahead[shard].Before(f.shards[shard], at)
+	}
+	return f.shards[shard].ReadAt(p, at)
 }
 
 // compute computes the content of a shard from as many others as there are data

@@ -16,6 +16,20 @@ type Remote interface {
 	ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error
 }
 
+// A TimedRemote is a Remote that knows how long its reads have lately taken. Hedges and time limits then go by that.
+type TimedRemote interface {
+	Remote
+	Yardstick() *progress.Yardstick
+}
+
+// yardstick returns that of the remote, or nil.
+func (f *File) yardstick() *progress.Yardstick {
+	if timed, ok := f.remote.(TimedRemote); ok {
+		return timed.Yardstick()
+	}
+	return nil
+}
+
 // MaxPiece is the largest read that is requested from a shard on another node.
 const MaxPiece = 1 << 20
 
@@ -51,11 +65,11 @@ func (f *File) isRemote(shard int, without []int) bool {
 // counts. The direct read has a buffer of its own, since the computation writes to p. Both have ended
 // when readRemote returns.
 func (f *File) readRemote(p []byte, shard int, at int64, without []int) error {
-	ctx, cancel := progress.Limit(f.ctx, stallTimeout)
+	ctx, cancel := progress.LimitBy(f.ctx, f.yardstick(), stallTimeout)
 	defer cancel()
 	direct, read := make([]byte, len(p)), make(chan error, 1)
 	go func() { read <- f.remote.ReadShard(ctx, direct, shard, at, f.check) }()
-	slow := time.NewTimer(hedgeAfter)
+	slow := time.NewTimer(f.yardstick().Hedge(hedgeAfter))
 	defer slow.Stop()
 	select {
 	case err := <-read:
@@ -118,7 +132,7 @@ func (f *File) gatherRemote(n int, at int64, need int, without []int) (got map[i
 			<-responses
 		}
 	}()
-	slow := time.NewTimer(hedgeAfter)
+	slow := time.NewTimer(f.yardstick().Hedge(hedgeAfter))
 	defer slow.Stop()
 	got = map[int][]byte{}
 	for most := need; ; {

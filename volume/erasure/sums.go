@@ -11,6 +11,8 @@ import (
 	"math/bits"
 	"slices"
 
+	"weedd/volume/base/vfs"
+
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
@@ -220,6 +222,7 @@ func (s *Sums) Span(shard int, n int64) (from, to int64) {
 func (s *Sums) CheckBlock(f io.ReaderAt, shard int, n int64, throttle func(n int) error) (bool, error) {
 	sum := uint32(0)
 	at, end := s.Span(shard, n)
+	vfs.Prefetch(f, at, end-at)
 	for buf := make([]byte, min(smallBlock, end-at)); at < end; {
 		p := buf[:min(int64(len(buf)), end-at)]
 		if _, err := f.ReadAt(p, at); err != nil {

@@ -248,7 +248,7 @@ func (cp *compactor) watch() {
 		}
 		timeout := limit
 		if r.core.writesPaused() {
-			timeout = maxWritePause
+			timeout = r.opts.OwnDisks.Stretch(maxWritePause)
 		}
 		if now.Sub(progressAt) > timeout {
 			r.core.AbortCompaction(errCompactionTimeout)

@@ -238,6 +238,10 @@ func (f *followerStream) handleBatches(m *Message, in <-chan *Message) error {
 // acknowledgement to send, if any, and the message that followed the batches. An error ends the link.
 func (f *followerStream) storeBatches(m *Message, in <-chan *Message) (ack, next *Message, err error) {
 	r := f.copy
+	r.opts.Throttle.NoteTransfer()
+	if f.isBacklog(m) && r.opts.AwaitBacklogTurn != nil {
+		defer r.opts.AwaitBacklogTurn()()
+	}
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
 	last, next, appendErr := f.appendQueuedBatches(m, in)
@@ -259,12 +263,18 @@ func (f *followerStream) storeBatches(m *Message, in <-chan *Message) (ack, next
 	return ack, next, appendErr
 }
 
+// isBacklog reports whether this copy is so far behind at the batch m that no write waits for it.
+func (f *followerStream) isBacklog(m *Message) bool {
+	return m.Committed > f.copy.opts.Log.End()+maxBatch
+}
+
 // syncBatches fsyncs the log, and returns the acknowledgement of the batch last, even after an error. It adds the
 // time of the fsync and the free room if the primary's hello asked for them.
 func (f *followerStream) syncBatches(last *Message) (*Message, error) {
 	began := time.Now()
 	durable, err := f.copy.opts.Log.Sync()
 	f.copy.disk.done()
+	f.copy.opts.OwnDisks.Note(began)
 	ack := &Message{Kind: KindAck, Stream: last.Stream, Seq: last.Seq, Durable: durable}
 	if f.timed {
 		ack.Synced = time.Since(began)
@@ -296,28 +306,30 @@ func (r *Replica) noteBatchErrorsLocked(appendErr, syncErr error) error {
 // is not a batch, if one has arrived.
 func (f *followerStream) appendQueuedBatches(m *Message, in <-chan *Message) (last, trailing *Message, err error) {
 	last = new(Message)
-	for size := 0; ; {
+	for size, began := 0, time.Now(); ; {
 		if err := f.appendBatch(m); err != nil {
 			return last, nil, err
 		}
 		last = m
 		size += len(m.Bytes)
 		m.memory.Release()
-		if size >= maxBatch {
-			return m, nil, nil
-		}
-		select {
-		case next, ok := <-in:
-			if !ok {
-				return m, nil, nil
+		var next *Message
+		switch {
+		case f.isBacklog(m) && size < 2*maxUnsynced && time.Since(began) < backlogTurn: // each sync costs a hard disk some seeks
+			select {
+			case next = <-in:
+			case <-time.After(backlogGap):
 			}
-			if next.Kind != KindBatch {
-				return m, next, nil
+		case size < maxBatch:
+			select {
+			case next = <-in:
+			default:
 			}
-			m = next
-		default:
-			return m, nil, nil
 		}
+		if next == nil || next.Kind != KindBatch {
+			return m, next, nil
+		}
+		m = next
 	}
 }
 

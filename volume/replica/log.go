@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/progress"
 	"weedd/volume/base/trace"
 	"weedd/volume/needle"
 	"weedd/volume/store"
@@ -144,7 +145,14 @@ type Options struct {
 	Active func()
 	// DiskHangs reports whether the disk is known to hang. It must not block, and may be nil.
 	DiskHangs func() bool
-	// SlowSync is how long an fsync may take before the primary asks to be
+	// LastBeat is vfs.Pulse.LastBeat of the disk. It may be nil.
+	LastBeat func() time.Time
+	// AwaitBacklogTurn is volumedir.Dir.AwaitBacklogTurn of the disk. It may be nil.
+	AwaitBacklogTurn func() (done func())
+	// OwnDisks measures the writes of this node, and OtherDisks those of its followers. Each is the yardstick for
+	// the other. The copies of one node share them; without them, no disk gets more time because all are slow.
+	OwnDisks, OtherDisks *progress.Yardstick
+	// SlowSync is how long an fsync may make no progress before the primary asks to be
 	// replaced; 0 means 2 s.
 	SlowSync time.Duration
 	// Throttle limits what is sent to copies that catch up. The copies of one node share
@@ -172,6 +180,8 @@ const (
 	maxFrame          = 1 << 20              // bytes of records that are read back for one message
 	maxBatch          = 4 << 20              // bytes of records in one append
 	maxBatchOps       = 4096
-	maxUnsynced       = 32 << 20 // bytes of records that share a sync, if one batch does not hold them
+	maxUnsynced       = 32 << 20              // bytes of records that share a sync, if one batch does not hold them
+	backlogGap        = 50 * time.Millisecond // a copy that is far behind waits so long for the next batch before it syncs,
+	backlogTurn       = time.Second           // and appends for so long at most
 	watchdogTick      = 50 * time.Millisecond
 )

@@ -42,7 +42,8 @@ type peer struct {
 	lastMessageAt  atomic.Int64  // unix ns of the last message from it
 	unackedSince   time.Time     // when the oldest unacknowledged message was sent; zero if there is none
 	deliveredAt    time.Time     // when the link was last seen opening, or delivering what was sent
-	progressedAt   time.Time     // when it last acknowledged something, or its disk was seen working; see ProgressLink
+	progressedAt   time.Time     // when it last acknowledged something
+	diskAdvancedAt time.Time     // when its disk was last seen working; see ProgressLink
 	fresh          []freshRecord // of this stream, that are still to be sent
 
 	// For rule R32, see damage.go.
@@ -103,8 +104,13 @@ func (r *Replica) prunePeersLocked() {
 
 // timedOutLocked reports whether the follower p has for too long held up a write or barrier that began to wait at
 // since. A follower that is not attached has a fixed timeout, except just after this copy has restarted. An attached
-// one times out only if it owes an acknowledgement, and gets more time the more bytes it owes.
+// one times out only if it owes an acknowledgement, and gets more time the more bytes it owes. One whose disk advances
+// times out only if that is far slower than this node's.
 func (p *peer) timedOutLocked(since, now time.Time) bool {
+	owesFor := now.Sub(progress.Latest(p.unackedSince, since))
+	if !p.unackedSince.IsZero() && now.Sub(p.diskAdvancedAt) < ackTimeout && owesFor < p.primary.opts.OwnDisks.Patience() {
+		return false
+	}
 	if p.link == nil || !p.attached {
 		begun := progress.Latest(progress.Latest(p.detachedAt, since), p.deliveredAt) // the latest of the three
 		limit := linkTimeout
@@ -220,7 +226,11 @@ func (p *peer) sendLoop(ctx, linkCtx context.Context, link Link, received chan e
 	idle := time.NewTimer(never)
 	defer idle.Stop()
 	for {
-		p.primary.opts.Throttle.Wait(linkCtx, p.throttledBytes())
+		if n, isRebuild := p.throttledBytes(); isRebuild {
+			p.primary.opts.Throttle.WaitToRebuild(linkCtx, n, n)
+		} else {
+			p.primary.opts.Throttle.Wait(linkCtx, n)
+		}
 		m, commitUnsent, err := p.nextMessage()
 		if err != nil {
 			return err
@@ -261,13 +271,14 @@ func (p *peer) sendLoop(ctx, linkCtx context.Context, link Link, received chan e
 // copy in sync is never held back, because writes wait for it. Records appended
 // after a copy attached are not held back either, or it would never catch up
 // with a volume that is written faster than the throttle allows.
-func (p *peer) throttledBytes() int64 {
+func (p *peer) throttledBytes() (n int64, isRebuild bool) {
 	p.primary.mu.Lock()
 	defer p.primary.mu.Unlock()
-	if !p.attached || slices.Contains(p.primary.core.Entry().InSync, p.holder) {
-		return 0
+	e := p.primary.core.Entry()
+	if !p.attached || slices.Contains(e.InSync, p.holder) {
+		return 0, false
 	}
-	return min(p.backlogEnd-p.nextOffset, maxFrame)
+	return min(p.backlogEnd-p.nextOffset, maxFrame), e.JoinsRebuild()
 }
 
 // nextMessage returns the next message for the follower p: a hello in a new epoch, else a message about a compaction,
@@ -404,6 +415,9 @@ func (p *peer) handleAck(m *Message, now time.Time) {
 		r.updateFollowersRoomLocked()
 		if p.durable >= p.backlogEnd {
 			p.endCatchUpSpanLocked(nil)
+		}
+		if !p.unackedSince.IsZero() && slices.Contains(r.core.Entry().InSync, p.holder) {
+			r.opts.OtherDisks.Note(p.unackedSince)
 		}
 		p.unackedSince = time.Time{}
 		if m.Seq < p.sentSeq {

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weedd/volume/base/iolock"
 	"weedd/volume/base/progress"
 )
 
@@ -24,10 +25,13 @@ func (r *Replica) LastProgress() time.Time {
 	if r.opts.DiskHangs != nil && r.opts.DiskHangs() {
 		return time.Time{}
 	}
-	now := time.Now()
+	now, beatAt := time.Now(), r.opts.LastBeat()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	slowest, workUnderWay := now, r.disk.busy(now) // during a long write the disk counts as advancing right now
+	if !workUnderWay && r.mayWaitForDiskLocked() {
+		slowest, workUnderWay = beatAt, true
+	}
 	awaitsOwnSync := len(r.waiters) > 0 && r.core.durable < r.waiters[0].needsCommitted
 	if !workUnderWay && awaitsOwnSync {
 		return r.lastAckAt // an fsync shows no progress
@@ -51,12 +55,45 @@ func (r *Replica) LastProgress() time.Time {
 	return progress.Latest(r.lastAckAt, slowest)
 }
 
+// mayWaitForDiskLocked reports whether the log is being changed, and that is worth waiting for as long as the disk
+// completes requests. It is not if this copy leads, and its disk is far slower than those of the followers.
+func (r *Replica) mayWaitForDiskLocked() bool {
+	patience := progress.MaxPatience
+	if r.core.Leading() && len(r.core.Entry().InSync) > 1 {
+		patience = r.opts.OtherDisks.Patience()
+	}
+	heldFor, isHeld := r.logMu.heldFor()
+	return isHeld && heldFor < patience
+}
+
+// logLock is the lock of a log. Its holder waits for nothing but the disk, so it also tells how long that has taken.
+type logLock struct {
+	mu       iolock.Mutex
+	lockedAt atomic.Int64 // unix ns; 0 while it is free
+}
+
+func (l *logLock) Lock() {
+	l.mu.Lock()
+	l.lockedAt.Store(time.Now().UnixNano())
+}
+
+func (l *logLock) Unlock() {
+	l.lockedAt.Store(0)
+	l.mu.Unlock()
+}
+
+func (l *logLock) heldFor() (_ time.Duration, isHeld bool) {
+	at := l.lockedAt.Load()
+	return time.Since(time.Unix(0, at)), at != 0
+}
+
 // lastProgressLocked returns when p last made progress towards a response.
 func (p *peer) lastProgressLocked() time.Time {
+	latest := progress.Latest(p.deliveredAt, p.diskAdvancedAt)
 	if !p.attached {
-		return p.deliveredAt // what it says may be one refusal after another
+		return latest // what it says may be one refusal after another
 	}
-	return progress.Latest(p.deliveredAt, p.progressedAt)
+	return progress.Latest(latest, p.progressedAt)
 }
 
 // pollProgressLocked asks the link whether data is still arriving at p, and whether its disk advances. It does so
@@ -64,7 +101,7 @@ func (p *peer) lastProgressLocked() time.Time {
 func (p *peer) pollProgressLocked(now time.Time) {
 	if link, ok := p.link.(ProgressLink); ok && !p.unackedSince.IsZero() && now.Sub(p.unackedSince) > pollProgressAfter {
 		arriving, advanced := link.Progress()
-		p.deliveredAt, p.progressedAt = progress.Latest(p.deliveredAt, arriving), progress.Latest(p.progressedAt, advanced)
+		p.deliveredAt, p.diskAdvancedAt = progress.Latest(p.deliveredAt, arriving), progress.Latest(p.diskAdvancedAt, advanced)
 	}
 }
 
@@ -74,8 +111,8 @@ const (
 	minDiskRate = 2 << 20
 )
 
-// diskProgress stands in for the progress of a large write to the disk, of which the kernel shows
-// nothing. The write counts as advancing for as long as the slowest disk would need.
+// diskProgress stands in for the progress of a large write to a disk whose requests the kernel does not
+// count. The write counts as advancing for as long as the slowest disk would need.
 type diskProgress struct{ until atomic.Pointer[time.Time] }
 
 // add notes that n bytes are about to be appended, and extends the time for which the disk counts as advancing.

@@ -75,6 +75,9 @@ func (o *writeOp) acknowledge(e *volume.Entry) {
 	if res.err == nil && e.LacksSecondCopy() {
 		res.put.AloneIn = e.Epoch
 	}
+	if res.err == nil && e.LacksThirdCopy() {
+		res.put.NoThirdIn = e.Epoch
+	}
 	o.finish(res)
 }
 

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"weedd/volume"
-	"weedd/volume/base/iolock"
 	"weedd/volume/base/pace"
 )
 
@@ -29,7 +28,7 @@ type Replica struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup // Add only under mu before closed, or by the writer's queue before it is closed
 
-	logMu  iolock.Mutex // held by whoever changes the log
+	logMu  logLock // held by whoever changes the log
 	writer *writer
 	disk   diskProgress
 
@@ -97,6 +96,9 @@ func New(opts Options) *Replica {
 	opts.SlowSync = cmp.Or(opts.SlowSync, 2*time.Second)
 	if opts.Changed == nil {
 		opts.Changed = func() {}
+	}
+	if opts.LastBeat == nil {
+		opts.LastBeat = func() time.Time { return time.Time{} }
 	}
 	if opts.Active == nil {
 		opts.Active = func() {}

@@ -148,6 +148,9 @@ func (r *Replica) checkRoomToCatchUp(n, committed int64) error {
 		return nil
 	}
 	room := r.opts.Log.Room()
+	if room.InReserve && backlog > maxFrame { // less may be only deletions, which make room
+		return fmt.Errorf("%w: volume %d: the free space of this disk is kept for the metadata", volume.ErrNoSpace, r.opts.Volume)
+	}
 	tolerance := min(maxLastBytes, room.MaxVolume/32) // smaller on a small disk
 	// No space is kept if other programs have taken it already, or for a volume above the disk's maximum.
 	keepsRoom := room.Limited && !room.Taken && committed <= room.MaxVolume

@@ -14,12 +14,16 @@ import (
 // a sixteenth of the rate. Their share doubles while writes are as fast as without
 // repairs, and halves while they are slower. It never falls below a sixteenth,
 // because lost copies have to be replaced. Without clients, the full rate is used
-// from the start. The zero value and nil are no limit. Safe for concurrent use.
+// from the start. Rebuilds can be given more, see HurryRebuilds. The zero value and nil are no limit. Safe for concurrent use.
 type Throttle struct {
-	rate atomic.Int64
+	rate            atomic.Int64
+	hurriesRebuilds atomic.Bool
+	clients         activity
+	transfers       activity // of rebuilds
 
 	mu         sync.Mutex
 	nextSendAt time.Time     // when all that was counted should have been sent
+	rebuildAt  time.Time     // the same for hurried rebuilds
 	lastSentAt time.Time     // when something was last sent
 	adjustedAt time.Time     // when share was last chosen
 	halvings   int           // share is 1 / 2^halvings; 0 is all of the rate
@@ -27,6 +31,17 @@ type Throttle struct {
 	baseline   movingAverage // how long writes took while nothing was sent
 	recent     movingAverage // how long they took since the last check
 }
+
+// activity remembers whether something has happened lately.
+type activity struct{ at atomic.Int64 } // unix ns
+
+func (a *activity) note() {
+	if now := time.Now().UnixNano(); now-a.at.Load() > int64(throttleInterval) { // so that processors rarely contend for it
+		a.at.Store(now)
+	}
+}
+
+func (a *activity) isRecent() bool { return time.Since(time.Unix(0, a.at.Load())) < idleAfter }
 
 // movingAverage is a moving average of durations. The zero value is empty.
 type movingAverage struct {
@@ -46,6 +61,8 @@ const (
 	throttleInterval = 250 * time.Millisecond
 	// baselineAfter is how long after the last send writes count as undisturbed.
 	baselineAfter = time.Second
+	// idleAfter is how long after their last request clients count as idle.
+	idleAfter     = 2 * time.Second
 	averageWindow = 256 // writes in the average of undisturbed ones
 	maxHalvings   = 4   // halvings: a sixteenth of the rate is always used
 	// fastChecksToDouble in a row let the share be doubled again.
@@ -56,6 +73,55 @@ const (
 
 // SetRate changes the rate, in bytes a second; 0 is no limit.
 func (p *Throttle) SetRate(rate int64) { p.rate.Store(rate) }
+
+// HurryRebuilds gives the rebuilds of lost copies and shards a rate of their own, which is never halved. While clients
+// are idle they have no limit.
+func (p *Throttle) HurryRebuilds(on bool) { p.hurriesRebuilds.Store(on) }
+
+// NoteClient records that a client has made a request.
+func (p *Throttle) NoteClient() {
+	if p != nil {
+		p.clients.note()
+	}
+}
+
+// NoteTransfer records that the disk has worked for another node, or for a rebuild.
+func (p *Throttle) NoteTransfer() {
+	if p != nil {
+		p.transfers.note()
+	}
+}
+
+// IsBusy reports whether clients or other nodes have lately used the disks.
+func (p *Throttle) IsBusy() bool { return p.clients.isRecent() || p.transfers.isRecent() }
+
+// WaitToRebuild is Wait for a rebuild that writes n bytes. Unless it is hurried, it is charged for all that it moves.
+func (p *Throttle) WaitToRebuild(ctx context.Context, n, moved int64) {
+	if p == nil || n <= 0 {
+		return
+	}
+	p.transfers.note()
+	if !p.hurriesRebuilds.Load() {
+		p.Wait(ctx, moved)
+		return
+	}
+	pace.Sleep(ctx, p.reserveForRebuild(n))
+}
+
+// reserveForRebuild charges n bytes to the rate of hurried rebuilds, and returns how long to wait before they are sent.
+func (p *Throttle) reserveForRebuild(n int64) (delay time.Duration) {
+	rate := p.rate.Load()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	p.lastSentAt = now
+	if rate <= 0 || !p.clients.isRecent() {
+		return 0
+	}
+	delay = max(p.rebuildAt.Sub(now), 0)
+	p.rebuildAt = now.Add(delay + time.Duration(float64(n)/float64(rate)*float64(time.Second)))
+	return delay
+}
 
 // Wait blocks until n more bytes may be sent, and charges them to the throttle. If ctx ends first, it returns without
 // charging them. A nil Throttle sets no limit.
@@ -96,6 +162,7 @@ func (p *Throttle) observeWrite(took time.Duration) {
 	if p == nil {
 		return
 	}
+	p.clients.note()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if time.Since(p.lastSentAt) > baselineAfter {

@@ -143,3 +143,31 @@ func TestALowRateIsReachedToo(t *testing.T) {
 		})
 	}
 }
+
+func TestRebuildsAreLimitedOnlyBesideClientsOrByTheOperator(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		isHurried, hasClients bool
+		want                  time.Duration // for ten more MiB, each of which is computed from four
+	}{
+		"idle":              {true, false, 0},
+		"beside clients":    {true, true, time.Second},
+		"with a rate given": {false, false, 4 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var p replica.Throttle
+			p.SetRate(10 << 20)
+			p.HurryRebuilds(c.isHurried)
+			began := time.Now()
+			for range 11 {
+				if c.hasClients {
+					p.NoteClient()
+				}
+				p.WaitToRebuild(t.Context(), 1<<20, 4<<20)
+			}
+			if took := time.Since(began); took != c.want || !p.IsBusy() {
+				t.Errorf("%s: %v, want %v; busy: %t", name, took, c.want, p.IsBusy())
+			}
+		})
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"weedd/volume"
@@ -199,10 +200,13 @@ func (r *Replica) syncLog() {
 // syncAndReport fsyncs the log and reports the durable length to the core. An error fails the copy,
 // and a slow fsync makes it ask for another primary.
 func (r *Replica) syncAndReport() {
-	slow := time.AfterFunc(r.opts.SlowSync, r.handleSlowSync)
+	var isOver atomic.Bool
+	slow := time.AfterFunc(r.opts.SlowSync, func() { r.watchSlowSync(&isOver) })
 	began, before := time.Now(), r.opts.Log.Durable()
 	durable, err := r.opts.Log.Sync()
+	isOver.Store(true)
 	slow.Stop()
+	r.opts.OwnDisks.Note(began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -214,12 +218,18 @@ func (r *Replica) syncAndReport() {
 	r.applyEffectsLocked()
 }
 
-// handleSlowSync asks for another primary, on a healthier disk.
-func (r *Replica) handleSlowSync() {
+// watchSlowSync checks a slow sync until it is over. It asks for another primary once the disk has completed nothing
+// for SlowSync, or is far slower than those of the followers.
+func (r *Replica) watchSlowSync(isOver *atomic.Bool) {
+	diskAdvances := time.Since(r.opts.LastBeat()) < r.opts.SlowSync
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.core.Entry()
-	if r.closed || !r.core.Leading() || len(e.InSync) < 2 {
+	if isOver.Load() || r.closed || !r.core.Leading() || len(e.InSync) < 2 {
+		return
+	}
+	if diskAdvances && r.mayWaitForDiskLocked() {
+		time.AfterFunc(watchdogTick, func() { r.watchSlowSync(isOver) })
 		return
 	}
 	r.opts.Logger.Warn("fsync is too slow; requesting another primary", "volume", e.Volume, "limit", r.opts.SlowSync)

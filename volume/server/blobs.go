@@ -56,6 +56,7 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 	if err := s.router.CheckNotDeleted(ctx, id.Volume); err != nil {
 		return nil, err
 	}
+	s.throttle.NoteClient()
 	if s.unhurried.Load() {
 		s.opts.Store.YieldToReader()
 	}

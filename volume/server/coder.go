@@ -255,7 +255,11 @@ func (cd *coder) runStep(ctx context.Context, r *replica.Replica, v *store.Volum
 			return err
 		}
 		cd.addProgress(e.Volume, n)
-		cd.throttle.Wait(ctx, int64(n))
+		if step == StepEncode && e.JoinsRebuild() { // it takes over shards, and reads Data bytes for each that it writes
+			cd.throttle.WaitToRebuild(ctx, int64(n/e.Coding.Data), int64(n))
+		} else {
+			cd.throttle.Wait(ctx, int64(n))
+		}
 		return ctx.Err()
 	}
 	if step.isHeavy() {

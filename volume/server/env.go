@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"weedd/volume"
@@ -20,6 +21,7 @@ type env struct {
 	opts       Options
 	log        *slog.Logger
 	metrics    *metrics
+	freeable   atomic.Pointer[freeable]
 	throttle   *replica.Throttle // limits repairs, backups and the work on shards together
 	ctx        context.Context   // ends at Close
 	startedAt  time.Time

@@ -244,6 +244,7 @@ func (s *Server) FetchHere(id volume.ID, p holders.RecordRef) ([]byte, error) {
 // ShardsHere responds to another holder's request for the state of this node's copy, a piece of a shard, the
 // seed for a new copy, or rows of the index. It uses only what is on this node.
 func (s *Server) ShardsHere(req holders.ShardRequest) (a holders.ShardResponse, err error) {
+	s.throttle.NoteTransfer()
 	r, err := s.volumes.requireCopy(req.Volume)
 	if err != nil {
 		return a, err

@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/pace"
+	"weedd/volume/base/progress"
 	"weedd/volume/store"
 )
 
@@ -18,8 +19,6 @@ const (
 	// joinCheckEvery is how often a copy that is being created from shards checks whether it is still
 	// wanted. Orders do not tell, as they only have entries that name this node.
 	joinCheckEvery = 5 * time.Second
-	// joinReportBytes is how many bytes are fetched between two reports of progress.
-	joinReportBytes = 64 << 20
 )
 
 // joiner builds copies from the shards of other copies, each in a goroutine of its own.
@@ -205,9 +204,8 @@ func (jn *joiner) refreshEntry(ctx context.Context, j *shardJoin) {
 // reportProgress tells the leader how far the job j has got. err, if set, says why it is stalled. Until the
 // copy exists, its report takes the place of the report on a lost copy.
 func (jn *joiner) reportProgress(j *shardJoin, err error) {
-	rounded := j.fetched / joinReportBytes * joinReportBytes
-	rep := volume.CopyReport{Volume: j.id, Copy: j.copy.Copy, State: volume.CopyHealthy,
-		Reason: fmt.Sprintf("%s, %d MiB so far", stepDescriptions[StepJoin], rounded>>20)}
+	rep := volume.CopyReport{Volume: j.id, Copy: j.copy.Copy, State: volume.CopyHealthy, Receiving: j.written,
+		Reason: fmt.Sprintf("%s, %d MiB so far", stepDescriptions[StepJoin], j.written>>20)}
 	if err != nil {
 		rep.Reason = fmt.Sprintf("%s is stalled: %v", stepDescriptions[StepJoin], err)
 	}
@@ -239,6 +237,7 @@ func (jn *joiner) build(ctx context.Context, j *shardJoin) (*store.Volume, error
 		return nil, err
 	}
 	defer jn.heavySlot.Release(1)
+	j.written = 0
 	beside := j.isSuccessor || j.oldCopyStays
 	return jn.opts.Store.CreateFromShards(ctx, e.Volume, jn.localSpec(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{jn, j, e}, beside)
 }
@@ -267,6 +266,9 @@ func (f *joinSource) ReadShard(ctx context.Context, p []byte, shard int, at int6
 	return f.holders.ReadShard(ctx, f.e, p, shard, at, check)
 }
 
+// Yardstick implements erasure.TimedRemote.
+func (f *joinSource) Yardstick() *progress.Yardstick { return f.holders.Yardstick() }
+
 // Rows implements store.ShardSource.
 func (f *joinSource) Rows(ctx context.Context, p []byte, at int64) (int, error) {
 	return f.holders.ReadRows(ctx, f.e, p, at)
@@ -274,13 +276,14 @@ func (f *joinSource) Rows(ctx context.Context, p []byte, at int64) (int, error) 
 
 // Throttle implements store.ShardSource. The store calls it for each n bytes, so it is also where the progress
 // is reported and the entry is refreshed.
-func (f *joinSource) Throttle(ctx context.Context, n int) error {
-	before := f.j.fetched / joinReportBytes
-	f.j.fetched += int64(n)
-	if f.j.fetched/joinReportBytes != before {
-		f.reportProgress(f.j, nil)
-	}
+func (f *joinSource) Throttle(ctx context.Context, n, fetched int64) error {
+	f.reportProgress(f.j, nil)
 	f.refreshEntry(ctx, f.j)
-	f.throttle.Wait(ctx, int64(n))
+	if f.e.JoinsRebuild() {
+		f.throttle.WaitToRebuild(ctx, n, fetched)
+	} else {
+		f.throttle.Wait(ctx, fetched)
+	}
+	f.j.written += n
 	return ctx.Err()
 }

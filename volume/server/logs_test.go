@@ -205,7 +205,7 @@ func TestABackupIsThrottledAndLosesItsFilesIfItStalls(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		a := start2(t).node("a")
 		a.mustPut(t, fileID(7, 6), strings.Repeat("long", 300<<10))
-		a.SetRepair(1 << 20)
+		a.SetRepair(1<<20, false)
 		began := time.Now()
 		log, open := a.readLog(t, 7), a.fs.OpenFiles()
 		if took := time.Since(began); took < time.Second {

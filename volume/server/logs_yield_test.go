@@ -64,7 +64,7 @@ func TestARestoreOfLargeFilesReachesTheRepairRate(t *testing.T) {
 		c.master.grow(8, volume.Spec{}, "a")
 		c.open(8, 1)
 		c.node("a").mustPut(t, fileID(8, 1), "a client") // so the throttle begins with its smallest share
-		c.node("a").SetRepair(32 << 20)
+		c.node("a").SetRepair(32<<20, false)
 		l := saveLog(t, slices.Repeat([]string{strings.Repeat("x", 3<<20)}, 6)...)
 		c.beginRestore(l, "a")
 		time.Sleep(2 * time.Second)

@@ -25,7 +25,7 @@ func New(o Options) *Server {
 	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{}), sweepSize: 32, volumes: newVolumeTable(o)}
 	s := &Server{env: ev, cancel: cancel, surveying: semaphore.NewWeighted(1)}
 	s.createParts()
-	s.SetRepair(o.Repair)
+	s.SetRepair(o.Repair, o.HurriesRebuilds)
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
 	for _, v := range o.Store.ForeignVolumes() {
 		s.log.Info("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
@@ -43,14 +43,14 @@ func New(o Options) *Server {
 func (s *Server) createParts() {
 	ev, o := s.env, s.opts
 	s.router = holders.NewRouter(s.ctx, holders.Options{
-		Node: o.Node, Store: o.Store, Volumes: s.volumes, Master: o.Master, Peers: o.Peers, Remote: o.Remote, Throttle: s.throttle,
+		Node: o.Node, Store: o.Store, Volumes: s.volumes, Master: o.Master, Peers: o.Peers, Remote: o.Remote, Throttle: s.throttle, OwnDisks: o.OwnDisks,
 		Logger: s.log, Now: o.Now, Forwards: s.metrics.forwards, RemoteReads: s.metrics.remoteReads,
 	})
 	s.holders = holders.NewClient(s.router, s)
 	s.foreignShards = holders.NewForeignShards(s.router)
 
 	s.scrubber = scrub.New(scrub.Options{
-		Node: o.Node, Store: o.Store, Ledger: o.Ledger, Volumes: s.volumes, Holders: s.holders, Period: o.Scrub,
+		Node: o.Node, Store: o.Store, Ledger: o.Ledger, Volumes: s.volumes, Holders: s.holders, Period: o.Scrub, IsBusy: s.throttle.IsBusy,
 		Logger: s.log, Now: o.Now, Scrubbed: s.metrics.scrubbed, Damaged: s.metrics.damaged, Repaired: s.metrics.repaired,
 	})
 	s.coder = &coder{env: ev, deleteFiles: s.deleteInVolume,
@@ -86,6 +86,7 @@ func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 	r = replica.New(replica.Options{
 		Self: volume.Holder{Node: s.opts.Node, Copy: v.CopyID()}, Volume: id, Log: v,
 		DiskHangs: func() bool { return v.Health().Fenced != nil },
+		LastBeat:  v.LastBeat, AwaitBacklogTurn: v.AwaitBacklogTurn, OwnDisks: s.opts.OwnDisks, OtherDisks: &s.otherDisks,
 		Dial: func(ctx context.Context, node volume.NodeID) (replica.Link, error) {
 			if node == s.opts.Node {
 				return s.dialLocal(id)

@@ -7,6 +7,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/membudget"
+	"weedd/volume/base/progress"
 	"weedd/volume/base/trace"
 	"weedd/volume/server/holders"
 	"weedd/volume/server/scrub"
@@ -101,6 +102,10 @@ type Options struct {
 	HostNow      func() time.Time // this host's clock, for reports
 	Run          uint64           // differs for every run of the process
 	Version      string           // of the program, for display
+	// HurriesRebuilds exempts lost copies and shards from Repair while clients are idle; see replica.Throttle.
+	HurriesRebuilds bool
+	// OwnDisks measures the writes of the node. May be nil.
+	OwnDisks *progress.Yardstick
 	// OnLoneWrite is called for each Put that is acknowledged with one copy, where the replication asks for more. May be nil.
 	OnLoneWrite func()
 

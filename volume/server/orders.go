@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/base/pace"
@@ -40,6 +41,7 @@ func (s *Server) obey(o volume.Orders) {
 	}
 	s.drainer.requestHandOvers(o.Yield)
 	s.unhurried.Store(o.Unhurried)
+	s.freeable.Store(&freeable{o.Freeable, time.Now()})
 	for _, c := range o.Compact {
 		s.volumes.Background(func() { s.compact(c) }) // it may read from the disk
 	}

@@ -59,6 +59,7 @@ func (s *Server) hasOutdatedShards(v *store.Volume) bool {
 
 // readRecord reads a file from v, whatever the state of the copy.
 func (s *Server) readRecord(ctx context.Context, v *store.Volume, id volume.FileID) (*needle.Needle, error) {
+	s.throttle.NoteClient()
 	if s.unhurried.Load() {
 		s.opts.Store.YieldToReader()
 	}

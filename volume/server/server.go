@@ -50,6 +50,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"weedd/volume"
+	"weedd/volume/base/progress"
 )
 
 // Server is the volume role. Safe for concurrent use.
@@ -57,6 +58,8 @@ type Server struct {
 	*env
 	cancel    context.CancelFunc  // ends env.ctx
 	surveying *semaphore.Weighted // held while a survey runs for another node
+
+	otherDisks progress.Yardstick // see replica.Options
 
 	// These talk to the leader, and carry out its orders.
 	heartbeat      *heartbeat
@@ -85,8 +88,11 @@ type Server struct {
 	otherCluster string // the cluster whose orders were refused last
 }
 
-// SetRepair changes Options.Repair.
-func (s *Server) SetRepair(rate int64) { s.throttle.SetRate(rate) }
+// SetRepair changes Options.Repair and Options.HurriesRebuilds.
+func (s *Server) SetRepair(rate int64, hurriesRebuilds bool) {
+	s.throttle.SetRate(rate)
+	s.throttle.HurryRebuilds(hurriesRebuilds)
+}
 
 // SetHold changes Options.Hold, for requests to come.
 func (s *Server) SetHold(d time.Duration) { s.router.SetHold(d) }

@@ -83,7 +83,7 @@ type shardJoin struct {
 	unrepairable bool         // damaged shards have ended the last attempt
 
 	// Only the goroutine that builds the copy uses these.
-	fetched   int64     // bytes
+	written   int64     // bytes of shards, in this attempt
 	checkedAt time.Time // when the masters were last asked for the entry
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"weedd/volume"
@@ -66,7 +67,9 @@ func (v *Volume) appendParsed(records []byte, parse func([]byte, int64, uint64, 
 	v.dir.CountWrite(int64(len(records)))
 	v.dir.Writes.Begin()
 	if v.opts.Sync != SyncOS && vfs.FitsDirect(records, end) { // with sync "os" nothing is to wait for the disk
+		done := v.dir.AwaitLongWrite()
 		_, err = v.dat().WriteDirect(records, end)
+		done()
 	} else {
 		_, err = v.dat().WriteAt(records, end)
 	}
@@ -78,6 +81,11 @@ func (v *Volume) appendParsed(records []byte, parse func([]byte, int64, uint64, 
 	v.mu.Lock()
 	v.end, v.sums = end+int64(len(records)), sums
 	v.lastAppendTime = rows[len(rows)-1].appended
+	if slices.ContainsFunc(rows, func(r pendingRow) bool { return !r.Deleted() }) {
+		v.uploaded = time.Time{}
+	} else if v.uploaded.IsZero() {
+		v.uploaded = v.modified
+	}
 	v.modified = time.Unix(0, int64(v.lastAppendTime))
 	v.pending = append(v.pending, rows...)
 	for _, r := range rows {
@@ -195,6 +203,8 @@ func (v *Volume) syncFile(mu *iolock.Mutex, f vfs.File) error {
 	v.dir.Writes.Begin()
 	err := f.Sync()
 	v.dir.Writes.End()
+	v.dir.Writes.NoteSync(time.Since(began))
+	v.dir.Pulse().Beat() // on ZFS nothing else tells
 	if v.dir.Synced != nil {
 		v.dir.Synced.Observe(time.Since(began).Seconds())
 	}

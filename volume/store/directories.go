@@ -38,6 +38,13 @@ func (s *Store) IsStalled() bool {
 	return slices.ContainsFunc(s.directories(), func(d *volumedir.Dir) bool { return d.Writes.AreStalled() })
 }
 
+// HasSlowDisk reports whether the syncs in some directory take as long as those of a hard disk.
+func (s *Store) HasSlowDisk() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.dirs, func(d *volumedir.Dir) bool { return d.Writes.AreSlow() })
+}
+
 // addDir appends d to the directories. It needs the lock even during Open, because the goroutine of a
 // directory that hung may be reading the list.
 func (s *Store) addDir(d *volumedir.Dir) {

@@ -8,9 +8,13 @@ import (
 	"weedd/volume/store/volumedir"
 )
 
-// operationLimit is how long an operation is waited for. By then a disk that hangs is
-// fenced, so the next operation goes elsewhere.
-const operationLimit = 5 * time.Second
+const (
+	// operationLimit is how long an operation is waited for. By then a disk that hangs is
+	// fenced, so the next operation goes elsewhere.
+	operationLimit = 5 * time.Second
+	// slowOperationLimit counts instead while the disk completes requests. A new copy takes nine syncs.
+	slowOperationLimit = time.Minute
+)
 
 // operation is one operation that creates, adopts, moves or removes the files of a volume.
 // Only one runs at a time for each volume; a disk that never responds does not delay
@@ -56,8 +60,8 @@ func (s *Store) endOperation(id volume.ID, o *operation) {
 	close(o.done)
 }
 
-// runOperation runs f as the only operation for a volume, and waits for it for operationLimit at
-// most. After that it returns volume.ErrUnavailable, and f goes on until the disk
+// runOperation runs f as the only operation for a volume, and waits for it as awaitOperation
+// does. After that it returns volume.ErrUnavailable, and f goes on until the disk
 // responds; f must then not add anything to the store.
 func (s *Store) runOperation(id volume.ID, f func(*operation) error) error {
 	o, err := s.beginOperation(id)
@@ -68,12 +72,8 @@ func (s *Store) runOperation(id volume.ID, f func(*operation) error) error {
 		err = f(o)
 		s.endOperation(id, o)
 	}()
-	limit := time.NewTimer(operationLimit)
-	defer limit.Stop()
-	select {
-	case <-o.done:
+	if s.awaitOperation(o) {
 		return err
-	case <-limit.C:
 	}
 	s.mu.Lock()
 	o.abandoned = !o.admitted // unless f has already added its copy to the store
@@ -83,4 +83,22 @@ func (s *Store) runOperation(id volume.ID, f func(*operation) error) error {
 	}
 	<-o.done // its copy is in the store already, so it is about to end
 	return err
+}
+
+// awaitOperation reports whether o ends within operationLimit, or within slowOperationLimit on a disk that is only slow.
+func (s *Store) awaitOperation(o *operation) bool {
+	began := time.Now()
+	for wait := operationLimit; ; wait = volumedir.CheckEvery {
+		select {
+		case <-o.done:
+			return true
+		case <-time.After(wait):
+		}
+		s.mu.Lock()
+		dir := o.dir
+		s.mu.Unlock()
+		if dir == nil || time.Since(dir.Pulse().LastBeat()) > volumedir.ResponseLimit || time.Since(began) > slowOperationLimit {
+			return false
+		}
+	}
 }

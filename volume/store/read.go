@@ -40,6 +40,9 @@ func (v *Volume) ReadAt(p []byte, off int64) (int, error) {
 	if short {
 		p = p[:end-off]
 	}
+	if len(p) >= minBulkAppend {
+		v.readAhead.Before(f.Dat, off)
+	}
 	if err := v.ReadFull(f, p, off); err != nil {
 		return 0, err
 	}

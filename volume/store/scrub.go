@@ -18,8 +18,11 @@ import (
 
 // ScrubOptions has the options of Scrubber.Scrub.
 type ScrubOptions struct {
-	Rate      int64 // bytes a second; 0 is as fast as it goes
-	FromStart bool  // from the beginning, not from where the last pass was interrupted
+	Rate int64 // bytes a second; 0 is as fast as it goes
+	// BusyRate takes the place of Rate while IsBusy, which may be nil, reports true.
+	BusyRate  int64
+	IsBusy    func() bool
+	FromStart bool // from the beginning, not from where the last pass was interrupted
 	// Repair fetches the bytes of a bad record from another copy;
 	// volume.ErrCorrupt means that no copy has good ones. If it is nil nothing is
 	// repaired.
@@ -30,6 +33,10 @@ type ScrubOptions struct {
 	AllShards erasure.Remote
 	Found     func(Damage) // called for each damage found; must not be nil
 	Read      func(n int64)
+}
+
+func (o ScrubOptions) newThrottle() *throttle {
+	return &throttle{rate: o.Rate, busyRate: o.BusyRate, isBusy: o.IsBusy}
 }
 
 // ErrOthersDown is the error of Scrub.Repair if only copies that are down may have good bytes.
@@ -62,6 +69,9 @@ func (d *Damage) noteRepair(err error) {
 
 // scrubSave is how many bytes are scrubbed between two saves of the state.
 const scrubSave = 256 << 20
+
+// scrubDrop is how many bytes a scrub reads before it drops them from the page cache.
+const scrubDrop = 16 << 20
 
 // Scrubber finds damage in one copy and repairs it.
 type Scrubber struct {
@@ -247,7 +257,7 @@ func (sc *Scrubber) scrubFiles(ctx context.Context, o ScrubOptions) error {
 	state, now := sc.loadState(), sc.v.committedState()
 	s := &scrubPass{
 		ScrubOptions: o, v: sc.v, files: now.files, end: now.sums.End, sums: now.sums, truncations: now.truncations,
-		prefix: datOf(now.files).Prefix(), idxRows: rowReader{v: sc.v}, throttle: &throttle{rate: o.Rate},
+		prefix: datOf(now.files).Prefix(), idxRows: rowReader{v: sc.v}, throttle: o.newThrottle(),
 	}
 	if o.FromStart {
 		state.Pos = format.SuperBlockSize
@@ -276,7 +286,11 @@ func (s *scrubPass) checkRecords(ctx context.Context, state format.ScrubState) e
 	s.walker = format.Walker{F: s.files.Dat, Version: needle.V3, Size: s.end, Pos: pos}
 	s.block = pos / format.SumBlock
 	s.savedPos = pos
-	for pos < s.end {
+	for cachedFrom := pos; pos < s.end; {
+		if pos-cachedFrom >= scrubDrop { // a scrub must not fill the page cache
+			s.files.Dat.DropCache(cachedFrom, pos-cachedFrom)
+			cachedFrom = pos
+		}
 		n, err := s.checkRecord(ctx, pos)
 		if err != nil {
 			return err

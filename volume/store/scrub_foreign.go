@@ -17,7 +17,7 @@ func (s *Store) ScrubForeign(ctx context.Context, v *foreign.Volume, o ScrubOpti
 	fs := v.FS()
 	f := offline.Rescan(fs, offline.Found{ID: v.ID(), Collection: v.Spec().Collection, Base: v.Location().Base})
 	f.Dirs = append(f.Dirs, dirPaths(s.opts.Dirs)...)
-	limit := &throttle{rate: o.Rate}
+	limit := o.newThrottle()
 	result, err := offline.Check(ctx, fs, f, func(n int64) {
 		if o.Read != nil {
 			o.Read(n)

@@ -88,6 +88,7 @@ func (s *scrubPass) checkShardBlock(ctx context.Context, set *reader.Shards, sha
 	case errors.Is(err, vfs.ErrReopen):
 		return err
 	case good:
+		set.File.DropBlock(shard, n)
 		return nil
 	}
 	d := s.v.scrubber.repairBlock(ctx, set, shard, n, err, s.ScrubOptions)

@@ -1,10 +1,13 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/bits"
+
+	"golang.org/x/sync/errgroup"
 
 	"weedd/volume"
 	"weedd/volume/base/vfs"
@@ -22,9 +25,9 @@ type ShardSource interface {
 	erasure.Remote
 	// Rows is SeedRows of another copy.
 	Rows(ctx context.Context, p []byte, at int64) (int, error)
-	// Throttle waits until n more bytes may be fetched from shards. An error ends
+	// Throttle waits until n more bytes of shards may be written, for which so many are fetched. An error ends
 	// CreateFromShards.
-	Throttle(ctx context.Context, n int) error
+	Throttle(ctx context.Context, n, fetched int64) error
 }
 
 // Seed returns what another node needs, besides shards and index rows, to build a copy from the shards: the mark that
@@ -125,7 +128,7 @@ func (g *seededCopy) write(ctx context.Context, spec volume.Spec) error {
 	fs, m := g.s.opts.FS, g.mark
 	length := m.Layout(g.s.opts.Small).Length()
 	need := int64(bits.OnesCount32(m.Stored))*length + m.Checkpoint.Rows*format.RowSize
-	if err := g.d.CheckSpace("the shards", need); err != nil {
+	if err := g.d.CheckSpace("the shards", need+g.d.Headroom()); err != nil {
 		return err
 	}
 	if err := vfs.Replace(fs, g.base+format.ExtCopy, format.EncodeCopyFile(m.Checkpoint.Volume, m.Checkpoint.Copy, g.epochs)); err != nil {
@@ -171,34 +174,60 @@ func (g *seededCopy) writeShards(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, all.Close()) }()
 	others := all.With(ctx, g.from)
-	var block []byte
-	for _, i := range format.ShardList(g.mark.Stored) {
-		err := vfs.Change(g.s.opts.FS, g.base+format.ShardExt(i), vfs.Anew, func(f vfs.File) error {
-			for n := range all.Blocks(i) {
-				from, to := all.Span(i, n)
-				fetched := to - from
-				if !g.from.Has(i) { // it is computed from others
-					fetched *= int64(g.mark.Data)
-				}
-				if err := errors.Join(ctx.Err(), g.from.Throttle(ctx, int(fetched))); err != nil {
-					return err
-				}
-				var err error
-				if block, err = others.Block(block, i, n); err != nil {
-					return err
-				}
-				g.d.CountWrite(int64(len(block)))
-				if _, err := f.WriteAt(block, from); err != nil {
-					return err
-				}
+	return g.openShards(format.ShardList(g.mark.Stored), map[int]vfs.File{}, func(files map[int]vfs.File) error { return g.writeBlocks(ctx, files, others) })
+}
+
+// openShards creates the files of some shards, adds them to files, and calls write. It then syncs and closes them.
+func (g *seededCopy) openShards(shards []int, files map[int]vfs.File, write func(map[int]vfs.File) error) error {
+	if len(shards) == 0 {
+		return write(files)
+	}
+	return vfs.Change(g.s.opts.FS, g.base+format.ShardExt(shards[0]), vfs.Anew, func(f vfs.File) error {
+		files[shards[0]] = f
+		return g.openShards(shards[1:], files, write)
+	})
+}
+
+// writeBlocks writes the same block of all shards before the next, so that the other nodes read theirs only once. The
+// disk takes each block while the next one is fetched.
+func (g *seededCopy) writeBlocks(ctx context.Context, files map[int]vfs.File, others *erasure.File) (err error) {
+	var writing errgroup.Group
+	defer func() { err = cmp.Or(err, writing.Wait()) }()
+	var block, written []byte
+	shards := format.ShardList(g.mark.Stored)
+	for n := range others.Blocks(shards[0]) {
+		for _, shard := range shards {
+			from, to := others.Span(shard, n)
+			fetched := to - from
+			if !g.from.Has(shard) { // it is computed from others
+				fetched *= int64(g.mark.Data)
 			}
-			return nil
-		})
-		if err != nil {
-			return fmt.Errorf("shard %d: %w", i, err)
+			if err := errors.Join(ctx.Err(), g.from.Throttle(ctx, to-from, fetched)); err != nil {
+				return err
+			}
+			if block, err = others.Block(block, shard, n); err != nil {
+				return fmt.Errorf("shard %d: %w", shard, err)
+			}
+			if err := writing.Wait(); err != nil {
+				return err
+			}
+			block, written = written, block
+			writing.Go(func() error { return g.writeBlock(files[shard], written, from) })
 		}
 	}
 	return nil
+}
+
+// writeBlock passes the page cache by if it can. Otherwise gigabytes would wait there, and then hold up all else on the disk.
+func (g *seededCopy) writeBlock(f vfs.File, block []byte, at int64) (err error) {
+	g.d.CountWrite(int64(len(block)))
+	defer g.d.AwaitLongWrite()()
+	if vfs.FitsDirect(block, at) {
+		_, err = f.WriteDirect(block, at)
+	} else {
+		_, err = f.WriteAt(block, at)
+	}
+	return err
 }
 
 // copyRows fetches from another copy the rows of .idx whose records are in shards, and writes them to

@@ -54,7 +54,7 @@ func newSeeder(t *testing.T) *seeder {
 }
 
 // Throttle does not wait.
-func (x *seeder) Throttle(ctx context.Context, _ int) error { return ctx.Err() }
+func (x *seeder) Throttle(ctx context.Context, _, _ int64) error { return ctx.Err() }
 
 // Has says that all shards are elsewhere.
 func (x *seeder) Has(int) bool { return true }

@@ -44,6 +44,9 @@ func (c *prefixVerifier) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
+// Prefetch implements vfs.Prefetcher.
+func (c *prefixVerifier) Prefetch(off, n int64) { c.dat.Prefetch(off, n) }
+
 // load reads the MiB at from into buf, and checks it against its recorded sum. If it comes from shards
 // and is wrong, it is read once more, without the blocks that fail their checksums.
 func (c *prefixVerifier) load(from int64) error {

@@ -9,8 +9,10 @@ import (
 
 // throttle limits work to a number of bytes per second.
 type throttle struct {
-	rate int64
-	due  time.Time // when all that was counted should have been done
+	rate     int64
+	busyRate int64 // takes the place of rate while isBusy, which may be nil, reports true
+	isBusy   func() bool
+	due      time.Time // when all that was counted should have been done
 }
 
 // wait counts n bytes of work, and sleeps until p.due, the time by which all counted bytes would be done at
@@ -24,7 +26,11 @@ func (p *throttle) wait(ctx context.Context, n int64) error {
 	if p.due.Before(now) { // idle time earns no credit
 		p.due = now
 	}
-	p.due = p.due.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
+	rate := p.rate
+	if p.isBusy != nil && p.isBusy() {
+		rate = p.busyRate
+	}
+	p.due = p.due.Add(time.Duration(float64(n) / float64(rate) * float64(time.Second)))
 	ahead := p.due.Sub(now)
 	if ahead < 10*time.Millisecond || pace.Sleep(ctx, ahead) { // Sleep reports false if ctx has ended
 		return nil

@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/iolock"
+	"weedd/volume/base/vfs"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
@@ -101,6 +102,8 @@ type Volume struct {
 	skippedEpochs     int                       // entries of earlier generations in front of them in .wcopy
 	prefixes          prefixes                  // of this log, and of those that compactions have replaced
 	modified          time.Time
+	uploaded          time.Time     // see volume.Stats
+	readAhead         vfs.ReadAhead // of ReadAt
 	counts            index.Counts
 	mayLackWrites     bool
 }
@@ -224,7 +227,9 @@ func (v *Volume) Stats() volume.Stats {
 	for _, r := range v.pending { // those that recovery has found may have been acknowledged, so their keys are taken
 		c.MaxKey = max(c.MaxKey, r.Key)
 	}
-	return c.Stats(v.end, v.modified, v.super.Revision)
+	stats := c.Stats(v.end, v.modified, v.super.Revision)
+	stats.Uploaded = v.uploaded
+	return stats
 }
 
 // Failed returns why the copy accepts no more writes (rule R5), or nil.
@@ -302,6 +307,12 @@ func (v *Volume) closeFiles() error {
 
 // Health returns what the directory of v can be used for at the moment. It does no I/O.
 func (v *Volume) Health() volumedir.Health { return v.dir.Health(v.Failed(), v.removed.Load()) }
+
+// AwaitBacklogTurn is that of the volume's directory.
+func (v *Volume) AwaitBacklogTurn() (done func()) { return v.dir.AwaitBacklogTurn() }
+
+// LastBeat is that of the pulse of the volume's disk.
+func (v *Volume) LastBeat() time.Time { return v.dir.Pulse().LastBeat() }
 
 // CheckSpace returns volume.ErrNoSpace unless records of n bytes may be appended. A quarter of
 // Options.MinFree must stay free after them, for deletions. In a directory that is not monitored there

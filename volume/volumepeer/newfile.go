@@ -54,7 +54,8 @@ func (f *newFile) needle() (*needle.Needle, error) {
 // newFileResponse is the outcome of a newFile. On the wire it begins with the file's number (8 bytes)
 // and a status byte: 0 if the file was stored, 1 if it was already there, 2 after an error.
 // After 0 and 1 come the checksum (4) and the size (8); after 2, the error's code and text.
-// The size is followed by PutResult.AloneIn (8), if that is set and the number has the bit readsAloneIn.
+// The size is followed by PutResult.AloneIn (8), if that is set and the number has the bit readsAloneIn. If
+// PutResult.NoThirdIn is set and the number has the bit readsNoThirdIn, it is followed by both (16).
 type newFileResponse struct {
 	number uint64
 	put    volume.PutResult
@@ -64,6 +65,9 @@ type newFileResponse struct {
 // readsAloneIn is the bit in a file's number by which its sender says that it can read the longer response.
 // Nodes before 0.5.0 would refuse that. As receivers they only repeat the number.
 const readsAloneIn = 1 << 63
+
+// readsNoThirdIn is the same for the response that nodes before 0.6.0 would refuse.
+const readsNoThirdIn = 1 << 62
 
 // isRefusal reports whether a.err is an error of package volume that the other node has sent. A response
 // without a number was made on this node, because none has arrived.
@@ -82,7 +86,10 @@ func (a *newFileResponse) Frame() (header, payload []byte) {
 	}
 	b = be.AppendUint32(append(b, kind), a.put.Checksum)
 	b = be.AppendUint64(b, uint64(a.put.Size))
-	if a.put.AloneIn != 0 && a.number&readsAloneIn != 0 {
+	switch {
+	case a.put.NoThirdIn != 0 && a.number&readsNoThirdIn != 0:
+		b = be.AppendUint64(be.AppendUint64(b, uint64(a.put.AloneIn)), uint64(a.put.NoThirdIn))
+	case a.put.AloneIn != 0 && a.number&readsAloneIn != 0:
 		b = be.AppendUint64(b, uint64(a.put.AloneIn))
 	}
 	return b, nil
@@ -95,10 +102,13 @@ func (a *newFileResponse) Unframe(b []byte) error {
 	case len(b) > 8 && b[8] == 2:
 		code, text, _ := strings.Cut(string(b[9:]), "\n")
 		*a = newFileResponse{number: be.Uint64(b), err: volume.FromCode(code, text)}
-	case (len(b) == 21 || len(b) == 29) && b[8] < 2:
+	case (len(b) == 21 || len(b) == 29 || len(b) == 37) && b[8] < 2:
 		*a = newFileResponse{number: be.Uint64(b), put: volume.PutResult{Unchanged: b[8] == 1, Checksum: be.Uint32(b[9:]), Size: int64(be.Uint64(b[13:]))}}
 		if len(b) == 29 && a.number&readsAloneIn != 0 {
 			a.put.AloneIn = volume.Epoch(be.Uint64(b[21:]))
+		}
+		if len(b) == 37 && a.number&readsNoThirdIn != 0 && be.Uint64(b[29:]) != 0 {
+			a.put.AloneIn, a.put.NoThirdIn = volume.Epoch(be.Uint64(b[21:])), volume.Epoch(be.Uint64(b[29:]))
 		}
 	default:
 		return fmt.Errorf("%w: malformed response for a new file (%d bytes)", volume.ErrBadRequest, len(b))

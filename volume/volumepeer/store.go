@@ -53,7 +53,7 @@ func (c *Client) storeStreamTo(node volume.NodeID) *storeStream {
 	defer c.mu.Unlock()
 	s := c.stores[node]
 	if s == nil {
-		s = &storeStream{client: c, lastNumber: readsAloneIn, waiting: map[uint64]chan *newFileResponse{}}
+		s = &storeStream{client: c, lastNumber: readsAloneIn | readsNoThirdIn, waiting: map[uint64]chan *newFileResponse{}}
 		c.stores[node] = s
 	}
 	return s

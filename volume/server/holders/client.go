@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/progress"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
 )
@@ -23,7 +24,12 @@ type Client struct {
 	router *Router
 	local  LocalHolder
 	slow   sync.Map // its keys are the ids of the nodes that took too long to return a piece of a shard
+
+	shardReads progress.Yardstick // of the pieces that have arrived
 }
+
+// Yardstick says how long other nodes have lately taken for a piece of a shard.
+func (hc *Client) Yardstick() *progress.Yardstick { return &hc.shardReads }
 
 // NewClient returns a Client that finds the other nodes with rt.
 func NewClient(rt *Router, local LocalHolder) *Client {

@@ -139,9 +139,12 @@ func (hc *Client) RequestShards(ctx context.Context, h volume.Holder, req ShardR
 		return ShardResponse{}, err
 	}
 	began := time.Now()
-	limited, cancel := progress.Limit(ctx, StallTimeout)
+	limited, cancel := progress.LimitBy(ctx, &hc.shardReads, StallTimeout)
 	defer cancel()
 	a, err := hc.opts.Remote.Shards(limited, n, req)
+	if err == nil && req.Kind == RequestShard {
+		hc.shardReads.Note(began)
+	}
 	if err == nil {
 		return a, nil
 	}

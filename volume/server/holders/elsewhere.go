@@ -51,6 +51,14 @@ func (f *remoteShards) Has(shard int) bool {
 	return e.Coding != nil && reader.ShouldRequestShard(e, shard, reader.LocalShards(f.id))
 }
 
+// Yardstick implements erasure.TimedRemote.
+func (f *remoteShards) Yardstick() *progress.Yardstick {
+	if reader := f.elsewhere.reader.Load(); reader != nil {
+		return reader.Yardstick()
+	}
+	return nil
+}
+
 // ReadShard implements erasure.Remote. It goes by the newest entry known.
 func (f *remoteShards) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
 	reader := f.elsewhere.reader.Load()

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/volume"
+	"weedd/volume/base/progress"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/store"
@@ -31,7 +32,8 @@ type Options struct {
 	Master   Master
 	Peers    Peers
 	Remote   Remote
-	Throttle *replica.Throttle // limits the decoding of SeaweedFS's shards
+	Throttle *replica.Throttle   // limits the decoding of SeaweedFS's shards
+	OwnDisks *progress.Yardstick // stretches the hold; may be nil
 	Logger   *slog.Logger
 	Now      func() time.Time // the masters' time, by which files expire
 

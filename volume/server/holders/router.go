@@ -290,7 +290,7 @@ func (rt *Router) OtherHolders(e volume.Entry, nodes []volume.Node) (holders []v
 // the request first had to wait or last made progress, and at GiveUp.
 func (rt *Router) LimitHold(ctx context.Context) (context.Context, context.CancelFunc) {
 	return progress.LazyContext(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
-		ctx, cancel := progress.Limit(ctx, time.Duration(rt.hold.Load()))
+		ctx, cancel := progress.LimitBy(ctx, rt.opts.OwnDisks, time.Duration(rt.hold.Load()))
 		done := context.AfterFunc(rt.mayWait, cancel)
 		return ctx, func() { done(); cancel() }
 	})

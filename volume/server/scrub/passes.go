@@ -133,7 +133,7 @@ func (sc *Scrubber) nextVolume() (v store.Served, requested bool) {
 }
 
 // planLocked lists the volumes that are due, the most overdue first. It also notes the oldest pass, for the
-// metric, and sets the rate at which all volumes take half the period. It examines every volume, so one plan
+// metric, and sets the rate at which all volumes take the period. It examines every volume, so one plan
 // serves for many passes.
 func (sc *Scrubber) planLocked() {
 	var bytes int64
@@ -159,7 +159,7 @@ func (sc *Scrubber) planLocked() {
 	}
 	slices.SortStableFunc(sc.due, func(a, b volume.ID) int { return done[a].Compare(done[b]) })
 	sc.oldest.Store(max(leastRecent.Unix(), 0))
-	sc.periodicRate = max(scrubRateMin, int64(2*float64(bytes)/sc.opts.Period.Seconds()))
+	sc.neededRate = int64(float64(bytes) / sc.opts.Period.Seconds())
 }
 
 func isScrubbable(v store.Served) bool { return v.Failed() == nil && v.End() > format.SuperBlockSize }
@@ -178,7 +178,8 @@ func (sc *Scrubber) knowsHolders(v store.Served) bool {
 }
 
 // scrub makes one pass over a volume, and records the damage that it finds. A requested pass starts at the
-// beginning and runs fast. A periodic one continues where the last one stopped.
+// beginning and runs fast. A periodic one continues where the last one stopped. It is twice as fast as the period
+// needs, but only just fast enough while the disks are busy.
 func (sc *Scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 	id := v.ID()
 	sc.mu.Lock()
@@ -197,7 +198,8 @@ func (sc *Scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 	if requested {
 		o.Rate = scrubRateRequested
 	} else {
-		o.Rate = sc.periodicRate // only this goroutine plans
+		o.Rate = max(2*sc.neededRate, scrubRateMin) // only this goroutine plans
+		o.BusyRate, o.IsBusy = max(sc.neededRate+sc.neededRate/8, scrubRateBusyMin), sc.opts.IsBusy
 	}
 	var err error
 	switch v := v.(type) {

@@ -29,6 +29,7 @@ import (
 // Limits of scrubbing and repair.
 const (
 	scrubRateMin       = 4 << 20          // bytes a second, even if fewer would do for the period
+	scrubRateBusyMin   = 512 << 10        // the same while the disks are busy
 	scrubRateRequested = 128 << 20        // bytes a second of a pass that somebody waits for
 	scrubCheckEvery    = time.Minute      // between checks whether a volume is due
 	scrubRetryAfter    = 10 * time.Minute // after a pass that failed
@@ -70,6 +71,7 @@ type Options struct {
 	Volumes Volumes
 	Holders Holders
 	Period  time.Duration // each volume is scrubbed once in this time; 0: only on request
+	IsBusy  func() bool   // reports whether clients or rebuilds use the disks; may be nil
 	Logger  *slog.Logger
 	Now     func() time.Time
 
@@ -127,7 +129,7 @@ type Scrubber struct {
 	requested        []volume.ID
 	due              []volume.ID // by the last plan, most overdue first
 	plannedAt        time.Time
-	periodicRate     int64 // by that plan, scrubs all volumes in half of the period
+	neededRate       int64 // by that plan, scrubs all volumes in the period
 	lastPass         map[volume.ID]Report
 	failedAt         map[volume.ID]time.Time // when the last pass failed
 	bad              map[volume.ID]badPlaces

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"weedd/volume/base/vfs"
 	"weedd/volume/needle"
 )
 
@@ -24,6 +25,7 @@ type Walker struct {
 	Pos     int64 // of the next record
 	buf     []byte
 	from    int64 // offset of buf in the file
+	ahead   vfs.ReadAhead
 	Needle  needle.Needle
 }
 
@@ -89,6 +91,9 @@ func (w *Walker) Peek(n int64) ([]byte, error) {
 			w.buf = make([]byte, length)
 		}
 		w.buf, w.from = w.buf[:length], w.Pos
+		if w.Size-w.Pos > WalkBuffer {
+			w.ahead.Before(w.F, w.Pos)
+		}
 		_, err := w.F.ReadAt(w.buf, w.Pos)
 		if err != nil && n < length { // the unreadable bytes may be among those that were only read ahead
 			w.buf = w.buf[:n]

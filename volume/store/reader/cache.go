@@ -8,10 +8,11 @@ import (
 // Cache holds small records that are read again and again, so that reading them costs
 // no system call. It keeps them as they were in .dat, where no published record moves or
 // changes, and each read checks them. After a second a record is read from .dat again, so
-// that damage shows.
+// that damage shows. It also has the sums of long records.
 type Cache struct {
 	seen    [cacheSlots]atomic.Uint64 // the place read last among those that share a slot
 	records [cacheSlots]atomic.Pointer[cachedRecord]
+	long    longSums
 }
 
 const (

@@ -44,6 +44,13 @@ func PrefixOf(f vfs.File) *Shards {
 // ReadAt reads from the file, and from shards what the file no longer has.
 func (d *Dat) ReadAt(p []byte, off int64) (int, error) { return d.read(p, off, false) }
 
+// Prefetch implements vfs.Prefetcher for the bytes in the file. Shards read ahead by themselves.
+func (d *Dat) Prefetch(off, n int64) {
+	if !d.InShards(off) {
+		vfs.Prefetch(d.File, off, n)
+	}
+}
+
 // ReadChecked is ReadAt for bytes that turned out to be bad: it checks shards against
 // their checksums first.
 func (d *Dat) ReadChecked(p []byte, off int64) (int, error) { return d.read(p, off, true) }

@@ -3,17 +3,17 @@ package reader
 import (
 	"hash/maphash"
 	"io"
-	"sync"
 	"unsafe"
 
 	"weedd/volume"
+	"weedd/volume/base/vfs"
 	"weedd/volume/needle"
 )
 
 const (
-	StreamAbove  = 1 << 20 // the size of a body above which the data stays on disk
-	longSumsKept = 1 << 16 // hashes of at least this many pieces are remembered for a volume
-	longPiece    = needle.LongPiece
+	StreamAbove = 1 << 20 // the size of a body above which the data stays on disk
+	longPiece   = needle.LongPiece
+	prefetched  = 32 * longPiece // bytes of a record that are asked of the disk at once
 )
 
 // long is the data of a long record, which is read from disk while it is sent. All of it
@@ -22,15 +22,17 @@ type long struct {
 	rd       *Reader
 	r        Row
 	at, size int64 // of the data in .dat
-	id       longID
 	sums     dataSums
+
+	isRemembered bool // sums are from an earlier read, so the data may not be in the page cache
 }
 
 // dataSums is the result of one pass over the data of a long record. A piece that has the same
 // hash later has the bytes that went into the checksum.
 type dataSums struct {
-	checksum uint32   // of all the data
-	hashes   []uint64 // of each piece
+	appendedAt uint64   // of the record
+	checksum   uint32   // of all the data
+	hashes     []uint64 // of each piece
 }
 
 var pieceSeed = maphash.MakeSeed()
@@ -39,12 +41,6 @@ var pieceSeed = maphash.MakeSeed()
 // CRC-32C. maphash.Bytes would take four times as long, because it hashes 128 bytes at a time.
 func hashPiece(p []byte) uint64 {
 	return maphash.Comparable(pieceSeed, unsafe.String(unsafe.SliceData(p), len(p))) // it keeps no reference
-}
-
-// longID identifies a record among all that the volume ever had, wherever it lies.
-type longID struct {
-	key      volume.Key
-	appended uint64
 }
 
 // isStreamed reports whether the data of a record of that size is read while it is sent.
@@ -75,6 +71,10 @@ func (rd *Reader) readLong(r Row) (*needle.Needle, error) {
 	if !rd.isStreamed(r.Size) {
 		return nil, nil
 	}
+	sums := rd.opts.Cache.sumsOf(r)
+	if sums.hashes == nil { // all of it will be read, and the fields at its ends would each cost a seek
+		vfs.Prefetch(r.in.Dat, r.Offset, min(needle.Length(r.Size, needle.V3), prefetched))
+	}
 	n, at, size, err := rd.readMetadata(r)
 	if err != nil {
 		return nil, err
@@ -83,13 +83,14 @@ func (rd *Reader) readLong(r Row) (*needle.Needle, error) {
 		n.Release()
 		return nil, nil
 	}
-	l := &long{rd: rd, r: r, at: at, size: size, id: longID{n.Key, n.AppendedAt}}
+	l := &long{rd: rd, r: r, at: at, size: size, sums: sums}
 	if err := l.verify(n); err != nil {
-		rd.long.forget(l.id)
+		rd.opts.Cache.forgetSums(r)
 		n.Release()
 		return nil, err
 	}
-	rd.long.put(l.id, l.sums)
+	l.sums.appendedAt = n.AppendedAt
+	rd.opts.Cache.putSums(r, l.sums)
 	n.Long = l
 	return n, nil
 }
@@ -97,8 +98,8 @@ func (rd *Reader) readLong(r Row) (*needle.Needle, error) {
 // verify sets the sums of l, and checks them against the checksum of its record n. It reads all of
 // the data, unless the sums are remembered from an earlier read.
 func (l *long) verify(n *needle.Needle) (err error) {
-	l.sums = l.rd.long.get(l.id)
-	if remembered := l.sums.hashes != nil; !remembered {
+	l.isRemembered = l.sums.hashes != nil && l.sums.appendedAt == n.AppendedAt
+	if !l.isRemembered {
 		if l.sums, err = l.computeSums(l.rd.ReadFull); err != nil {
 			return err
 		}
@@ -118,6 +119,9 @@ func (l *long) computeSums(read reread) (dataSums, error) {
 	defer n.Release()
 	sums := dataSums{hashes: make([]uint64, 0, (l.size+longPiece-1)/longPiece)}
 	for off := int64(0); off < l.size; off += longPiece {
+		if off%prefetched == 0 && l.size > prefetched {
+			vfs.Prefetch(l.r.in.Dat, l.at+off, min(l.size-off, prefetched))
+		}
 		p := buf[:min(longPiece, l.size-off)]
 		if err := read(l.r.in, p, l.at+off); err != nil {
 			return dataSums{}, err
@@ -147,7 +151,11 @@ func (l *long) Len() int64 { return l.size }
 func (l *long) CopyTo(w io.Writer, off, n int64) error {
 	piece, buf := needle.Get(longPiece)
 	defer piece.Release()
-	for n > 0 {
+	for prefetchedTo := off; n > 0; {
+		if l.isRemembered && n > longPiece && off >= prefetchedTo {
+			prefetchedTo = off + min(n, prefetched)
+			vfs.Prefetch(l.r.in.Dat, l.at+off, prefetchedTo-off)
+		}
 		i := off / longPiece
 		p := buf[:min(longPiece, l.size-i*longPiece)]
 		if err := l.readPiece(p, i); err != nil {
@@ -175,46 +183,6 @@ func (l *long) readPiece(p []byte, i int64) error {
 			return nil
 		}
 	}
-	l.rd.long.forget(l.id) // the next read checks all of it
+	l.rd.opts.Cache.forgetSums(l.r) // the next read checks all of it
 	return l.rd.corrupt(l.r.Offset, "it has changed since it was last read")
-}
-
-// longSums remembers the sums of long files that were read, so that reading a
-// part of one costs no more than that part. Those that have not been used for a while
-// are forgotten.
-type longSums struct {
-	mu                sync.Mutex
-	current, previous map[longID]dataSums
-	pieces            int // in current
-}
-
-func (s *longSums) get(id longID) dataSums {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if sums, ok := s.current[id]; ok {
-		return sums
-	}
-	return s.previous[id]
-}
-
-// put remembers sums. When the current map is full it becomes the previous one, and what was in that
-// is forgotten.
-func (s *longSums) put(id longID, sums dataSums) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, ok := s.current[id]; ok {
-		return
-	}
-	if s.current == nil || s.pieces >= longSumsKept {
-		s.previous, s.current, s.pieces = s.current, map[longID]dataSums{}, 0
-	}
-	s.current[id] = sums
-	s.pieces += len(sums.hashes)
-}
-
-func (s *longSums) forget(id longID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.current, id)
-	delete(s.previous, id)
 }

@@ -34,7 +34,6 @@ type Options struct {
 type Reader struct {
 	opts  Options
 	files *atomic.Pointer[Files]
-	long  longSums
 }
 
 // New returns a Reader of files. Their owner may replace and close them at any time: a read that

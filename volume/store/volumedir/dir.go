@@ -69,6 +69,8 @@ type Dir struct {
 	lock      io.Closer     // nil unless it is open
 	id        string        // from its marker file
 	turns     chan struct{} // holds a token for each caller of AwaitTurn
+	longWrite chan struct{} // the same for AwaitLongWrite
+	backlog   chan struct{} // and for AwaitBacklogTurn
 	monitor
 }
 
@@ -77,7 +79,8 @@ func New(c Config, o Options) *Dir {
 	if o.CheckFS == nil {
 		o.CheckFS = o.FS
 	}
-	return &Dir{Config: c, opts: o, foreignFS: o.FS, turns: make(chan struct{}, maxTurns), monitor: monitor{wakeup: make(chan struct{}, 1), patience: newPatience()}}
+	return &Dir{Config: c, opts: o, foreignFS: o.FS, turns: make(chan struct{}, maxTurns), longWrite: make(chan struct{}, 1), backlog: make(chan struct{}, 1),
+		monitor: monitor{wakeup: make(chan struct{}, 1), patience: newPatience()}}
 }
 
 // maxTurns is enough for a file system to combine the syncs well.
@@ -90,6 +93,24 @@ func (d *Dir) AwaitTurn() (done func()) {
 	return func() { <-d.turns }
 }
 
+// AwaitLongWrite gives a hard disk one long write at a time. The others wait here, and not in the disk's queue, where each
+// sync and each small read would wait behind all of them.
+func (d *Dir) AwaitLongWrite() (done func()) { return d.awaitIfSlow(d.longWrite) }
+
+// AwaitBacklogTurn lets the copies that catch up on a hard disk write in turns, so that it need not jump between them.
+func (d *Dir) AwaitBacklogTurn() (done func()) { return d.awaitIfSlow(d.backlog) }
+
+func (d *Dir) awaitIfSlow(turn chan struct{}) (done func()) {
+	if !d.Writes.AreSlow() {
+		return func() {}
+	}
+	turn <- struct{}{}
+	return func() { <-turn }
+}
+
+// Pulse returns the pulse of the directory's disk.
+func (d *Dir) Pulse() *vfs.Pulse { return d.patience.pulse }
+
 // FS returns the file system of the directory.
 func (d *Dir) FS() vfs.FS { return d.opts.FS }
 
@@ -99,6 +120,7 @@ func (d *Dir) CheckFS() vfs.FS { return d.opts.CheckFS }
 // Open locks the directory and checks that it is one of ours.
 func (d *Dir) Open() error {
 	fs := d.opts.FS
+	defer d.Pulse().Feel(d.opts.CheckFS, d.Path) // once the directory exists
 	marker := filepath.Join(d.Path, MarkerName)
 	marked, err := vfs.Exists(fs, marker)
 	if err != nil {

@@ -108,7 +108,7 @@ func (d *Dir) Report(used int) volume.DiskReport {
 		c = &condition{space: space, written: d.written.Load(), fence: err}
 	}
 	r.AllB, r.FreeB, r.Device = c.space.All, d.estimateFree(c), c.space.Device
-	r.MinFreeB = d.opts.MinFree + d.fullMargin() + c.headroom
+	r.MinFreeB, r.KeptB = d.opts.MinFree+d.fullMargin()+c.headroom, uint64(c.largest.Load())
 	switch {
 	case c.fence != nil:
 		r.Fenced, r.Missing = c.fence.Error(), c.missing

@@ -19,7 +19,7 @@ import (
 // ResponseLimit, which is less than 5 s. So does an idle disk that has vanished or is read-only.
 const (
 	CheckEvery      = time.Second
-	ResponseLimit   = 2500 * time.Millisecond // a disk that takes longer to answer one call counts as hanging
+	ResponseLimit   = 2500 * time.Millisecond // a disk that is silent for longer counts as hanging
 	WriteProbeEvery = 2                       // every so many checks write and sync a small file, if the disk is in use
 	IdleProbeEvery  = 15 * time.Minute        // the same for an idle disk
 
@@ -209,7 +209,9 @@ func (d *Dir) writeProbe() error {
 	_, err = f.WriteAt([]byte("weedd\n"), 0)
 	if err == nil {
 		d.patience.renew()
+		began := time.Now()
 		err = f.Sync()
+		d.Writes.NoteSync(time.Since(began))
 	}
 	d.patience.renew()
 	return errors.Join(err, f.Close())

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"weedd/volume/base/pace"
+	"weedd/volume/base/progress"
+	"weedd/volume/base/vfs"
 )
 
 // patienceStep is the unit in which the wait for a disk is counted.
@@ -13,26 +15,33 @@ const patienceStep = ResponseLimit / 25
 // time in which this process did not run, because it was stopped or its host is overloaded, counts as
 // one step at most.
 type patience struct {
+	pulse    *vfs.Pulse
 	answered chan struct{}
 	after    func(time.Duration) <-chan time.Time // time.After, except in tests
 }
 
-func newPatience() patience { return patience{make(chan struct{}, 1), time.After} }
+func newPatience() patience { return patience{new(vfs.Pulse), make(chan struct{}, 1), time.After} }
 
 // renew begins the count again, because the disk has answered a call. On a busy host each call of a
 // check waits in line, and their sum says nothing about the disk.
 func (p patience) renew() { pace.Wake(p.answered) }
 
-// await reports whether done is closed before the disk has been silent for ResponseLimit.
+// await reports whether done is closed before the disk has been silent for ResponseLimit. A disk that completes the
+// requests of others is not silent, but must answer each call within progress.MaxPatience.
 func (p patience) await(done <-chan struct{}) bool {
-	for silent := time.Duration(0); silent < ResponseLimit; {
+	beatAt := p.pulse.LastBeat()
+	for silent, unanswered := time.Duration(0), time.Duration(0); silent < ResponseLimit && unanswered < progress.MaxPatience; {
 		select {
 		case <-done:
 			return true
 		case <-p.answered:
-			silent = 0
+			silent, unanswered = 0, 0
 		case <-p.after(patienceStep):
 			silent += patienceStep
+			unanswered += patienceStep
+		}
+		if at := p.pulse.LastBeat(); at.After(beatAt) {
+			beatAt, silent = at, 0
 		}
 	}
 	return false

@@ -97,6 +97,14 @@ func (d *Dir) Kept() int64 {
 	return 0
 }
 
+// Headroom returns the part of Kept that is left to others.
+func (d *Dir) Headroom() int64 {
+	if c := d.latest.Load(); c != nil {
+		return int64(c.headroom)
+	}
+	return 0
+}
+
 // Room returns how many bytes of uploads a copy can take, now and once the garbage on its disk is
 // compacted. own is the space that the copy's own compaction needs now. After the uploads there must be
 // space for the largest compaction on the disk, and a quarter of MinFree for deletions. The copy's own
@@ -118,7 +126,8 @@ func (d *Dir) Room(own int64) volume.Room {
 	}
 	halfIsGone := free < max(largest/2, int64(d.opts.MinFree/8))           // less than half of what is kept for a compaction, or for deletions
 	filledByOthers := c.squeezed && free < largest+int64(d.opts.MinFree/2) // squeezed: another program has filled the disk at a stroke
-	return volume.Room{Limited: true, Now: uploadsThatFit(free), Soon: uploadsThatFit(free + c.garbage), Taken: halfIsGone || filledByOthers, MaxVolume: int64(c.space.All / alwaysKeptDivisor)}
+	return volume.Room{Limited: true, Now: uploadsThatFit(free), Soon: uploadsThatFit(free + c.garbage), Taken: halfIsGone || filledByOthers,
+		MaxVolume: int64(c.space.All / alwaysKeptDivisor), InReserve: c.headroom > 0 && d.estimateFree(c) < d.opts.MinFree+c.headroom}
 }
 
 // VolumeLimit returns the size from which a volume in d takes no new files, unless the masters have
