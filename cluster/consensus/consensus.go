@@ -37,6 +37,7 @@ import (
 	"weedd/cluster"
 	"weedd/volume"
 	"weedd/volume/base/pace"
+	"weedd/volume/base/progress"
 )
 
 // Machine is the replicated value.
@@ -105,6 +106,10 @@ type Options struct {
 	// DiskStalls reports whether other writes of this node make no progress. They may share the disk with
 	// Dir, so a leader then tests that, before a request needs it. May be nil.
 	DiskStalls func() bool
+	// LastBeat is vfs.Pulse.LastBeat of the disk of Dir. May be nil.
+	LastBeat func() time.Time
+	// OwnDisks is told how long the writes of entries take. May be nil.
+	OwnDisks *progress.Yardstick
 	// NoElectionFor is how long after Open this node does not stand for election if there are other
 	// members: after an exit by OnStuck, somebody else should lead. It still votes, and can be
 	// handed the leadership.
@@ -156,6 +161,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Name != "" {
 		o.Log = o.Log.With("group", o.Name)
+	}
+	if o.LastBeat == nil {
+		o.LastBeat = func() time.Time { return time.Time{} }
 	}
 	if o.ClusterID == nil {
 		o.ClusterID = func() string { return "" }
@@ -415,6 +423,7 @@ func (g *Group) Dir() string {
 // start configures and starts raft on stores, and starts the goroutines of the Group.
 func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	g.stores = newGuardedStores(stores, g.logs, g.metrics.write)
+	g.stores.ownDisks = g.opt.OwnDisks
 	g.stores.truncating, g.stores.storing = g.checkTruncation, g.transport.idleAppends.noteStoring
 	var logs raft.LogStore
 	logs, err := raft.NewLogCache(cachedEntries(g.opt), g.stores)

@@ -14,6 +14,7 @@ import (
 	"weedd/cluster"
 	"weedd/volume"
 	"weedd/volume/base/pace"
+	"weedd/volume/base/progress"
 )
 
 // queueTimeout is how long a proposal waits in raft's queue, at most.
@@ -207,7 +208,7 @@ func (g *Group) runWatchdog(ctx context.Context) {
 			if memberNeedsCommand && err != nil {
 				g.transport.commandDue.Store(true) // try again in the next round
 			}
-			stuckHere := ctx.Err() == nil && isStuck(err) && !g.followersCannotStore() && !g.isCatchingUp(appliedBefore)
+			stuckHere := ctx.Err() == nil && isStuck(err) && !g.followersCannotStore() && !g.isCatchingUp(appliedBefore) && !g.diskIsOnlySlow()
 			if stuckHere {
 				g.reportStuck()
 				return
@@ -250,19 +251,33 @@ func (g *Group) commitNoop(ctx context.Context) (commitErr error) {
 		emptyCommand, enqueueTimeout := raft.Log{}, g.opt.StuckAfter
 		_, commitErr = g.commit(ctx, emptyCommand, enqueueTimeout)
 	}()
-	slow := time.NewTimer(g.opt.SilentAfter)
-	defer slow.Stop()
-	select {
-	case <-done:
-		return commitErr
-	case <-slow.C:
+	const checksUntilSilent = 15 // the pulse of the disk has to be felt all the while
+	tick := time.NewTicker(g.opt.SilentAfter / checksUntilSilent)
+	defer tick.Stop()
+	for checks := 1; ; checks++ {
+		select {
+		case <-done:
+			return commitErr
+		case <-tick.C:
+		}
+		// If no write hangs here, the others are slow, or this whole machine is. No other leader would do better.
+		ownDiskHangs := !g.diskIsOnlySlow() && g.stores.writePendingFor() > g.opt.SilentAfter/2
+		if ownDiskHangs && checks >= checksUntilSilent {
+			g.stopHeartbeats()
+			<-done
+			return commitErr
+		}
 	}
-	// If no write hangs here, the others are slow, or this whole machine is. No other leader would do better.
-	if ownDiskHangs := g.stores.writePendingFor() > g.opt.SilentAfter/2; ownDiskHangs {
-		g.stopHeartbeats()
+}
+
+// diskIsOnlySlow reports whether a write waits for a disk that completes requests, and is not far slower than those of the followers.
+func (g *Group) diskIsOnlySlow() bool {
+	advances, pendingFor := time.Since(g.opt.LastBeat()) < g.opt.SilentAfter/2, g.stores.writePendingFor()
+	patience := progress.MaxPatience
+	if len(g.otherVoters()) > 0 {
+		patience = g.transport.otherDisks.Patience()
 	}
-	<-done
-	return commitErr
+	return advances && pendingFor > 0 && pendingFor < patience
 }
 
 func (g *Group) commit(ctx context.Context, entry raft.Log, queue time.Duration) (raft.ApplyFuture, error) {

@@ -16,7 +16,7 @@ import (
 //
 // Raft uses the response to a heartbeat only for the lease and for VerifyLeader. Never call that:
 // a refusal would make the leader step down. Whatever must be sure of the leadership uses real
-// responses (Confirm, and progress.noteResponse).
+// responses (Confirm, and acknowledgements.noteResponse).
 type leases struct {
 	calls sync.WaitGroup // heartbeats under way
 

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"weedd/volume/base/progress"
+
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -27,6 +29,7 @@ type guardedStores struct {
 	snapshots raft.SnapshotStore
 	logs      *logSink
 	writeTime prometheus.Observer // of writes of entries
+	ownDisks  *progress.Yardstick // likewise; may be nil
 	// truncating is called before the entries from an index on make way for the leader's. May be nil.
 	truncating func(from uint64)
 	// storing is called before the entries up to an index are written. May be nil.
@@ -189,6 +192,7 @@ func (m *guardedStores) StoreLogs(logs []*raft.Log) error {
 	m.mu.Unlock()
 	err := m.write(func() error { return m.LogStore.StoreLogs(append(all, logs...)) })
 	m.writeTime.Observe(time.Since(began).Seconds())
+	m.ownDisks.Note(began)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.storingSince = time.Time{}

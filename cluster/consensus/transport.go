@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"weedd/cluster"
+	"weedd/volume/base/progress"
 )
 
 // transport is raft's network transport. It records what each member has acknowledged, because raft
@@ -29,12 +30,13 @@ type transport struct {
 	group       *Group
 	stream      *stream
 	inbox       *inbox
-	progress    progress
+	progress    acknowledgements
 	tolerance   adaptiveTimeout
 	leases      leases
 	preVotes    preVotes
 	replacement replacement
 	idleAppends idleAppends
+	otherDisks  progress.Yardstick // how long the followers take to store entries
 	quietUntil  time.Time
 	silent      atomic.Bool // send neither heartbeats nor entries
 	commandDue  atomic.Bool // a member may have nothing but a snapshot; see Group.Applied
@@ -136,6 +138,9 @@ func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 		}
 		return err
 	}
+	if resp.Success && len(args.Entries) > 0 {
+		t.otherDisks.Note(began)
+	}
 	if resp.Success { // only a call that the member has accepted need not be repeated
 		t.idleAppends.noteAccepted(id, args)
 	} else {
@@ -227,15 +232,15 @@ func (t *transport) tellToStand(m Member) error {
 	return t.TimeoutNow(raft.ServerID(m.RaftID), raft.ServerAddress(m.Addr), request, new(raft.TimeoutNowResponse))
 }
 
-// progress records what other members have acknowledged to this node as the leader.
-type progress struct {
+// acknowledgements records what other members have acknowledged to this node as the leader.
+type acknowledgements struct {
 	mu      sync.Mutex
 	members map[string]memberProgress // by raft id
 	waiting int                       // calls that wait for a member to respond
 	changed cluster.Signal
 }
 
-func (p *progress) addWaiting(more int) {
+func (p *acknowledgements) addWaiting(more int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waiting += more
@@ -250,7 +255,7 @@ type memberProgress struct {
 }
 
 // noteUnreached records that a call got no response.
-func (p *progress) noteUnreached(raftID string) {
+func (p *acknowledgements) noteUnreached(raftID string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.members[raftID]
@@ -260,7 +265,7 @@ func (p *progress) noteUnreached(raftID string) {
 
 // noteResponse records the response to a call that began at that time, and reports whether the member is back. If it
 // has accepted the call, it has entries up to match, and follows this node.
-func (p *progress) noteResponse(raftID string, began time.Time, match uint64, accepted bool) (back bool) {
+func (p *acknowledgements) noteResponse(raftID string, began time.Time, match uint64, accepted bool) (back bool) {
 	p.mu.Lock()
 	m, now := p.members[raftID], time.Now()
 	back = m.unreached
@@ -280,14 +285,14 @@ func (p *progress) noteResponse(raftID string, began time.Time, match uint64, ac
 	return back
 }
 
-func (p *progress) forget(raftID string) {
+func (p *acknowledgements) forget(raftID string) {
 	p.mu.Lock()
 	delete(p.members, raftID)
 	p.mu.Unlock()
 	p.changed.Raise()
 }
 
-func (p *progress) of(raftID string) memberProgress {
+func (p *acknowledgements) of(raftID string) memberProgress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.members[raftID]

@@ -17,6 +17,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/base/peercall"
+	"weedd/volume/base/progress"
 )
 
 // useHeartbeat names the connection of heartbeat streams.
@@ -34,6 +35,8 @@ type ClientOptions struct {
 	// HintChanged returns a channel that is closed when raft may know another leader. It is needed
 	// with Hint.
 	HintChanged func() <-chan struct{}
+	// OwnDisks stretches the wait for the leader, whose disk is presumably as slow. May be nil.
+	OwnDisks *progress.Yardstick
 }
 
 // Client calls the current leader, and any master. Its methods are safe for concurrent use. While
@@ -163,7 +166,7 @@ func (c *Client) callLeader(ctx context.Context, timeout time.Duration, again fu
 		err := error(&cluster.NotLeaderError{})
 		m, ok := c.leader(ctx)
 		if ok {
-			err = c.callUntilLeaderChanges(ctx, m, timeout, f)
+			err = c.callUntilLeaderChanges(ctx, m, c.opt.OwnDisks.Stretch(timeout), f)
 		}
 		var fromLeader *leaderError
 		switch {
