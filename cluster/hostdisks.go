@@ -8,8 +8,15 @@ import (
 	"weedd/volume"
 )
 
-// MetadataCopies is how many disks of a host have a master, unless other hosts have some.
-const MetadataCopies = 3
+// What a host needs to survive the loss of any two disks.
+const (
+	DisksToSurviveTwo                  = 6
+	ThreeDisks        volume.Placement = 2 // the replication 002
+	SurviveTwoVersion                  = 6 // of the protocol
+)
+
+// MastersToSurvive returns how many masters keep a majority without so many.
+func MastersToSurvive(losses int) int { return 2*losses + 1 }
 
 // HostDisks describes a host that runs one node for each of its disks.
 type HostDisks struct {
@@ -17,6 +24,10 @@ type HostDisks struct {
 	Trial bool       `json:"trial,omitempty"` // its paths may share a device
 	Disks []HostDisk `json:"disks"`           // first the store's own, then whatever else is at the configured paths
 
+	// SurvivesTwo says that the host is set up to survive the loss of any two disks. View.Survives says whether it does now.
+	SurvivesTwo bool `json:"survives_two,omitempty"`
+	// Widest is on how many disks the shards of some volume must lie. Only a leader sets it.
+	Widest int `json:"widest,omitempty"`
 	// Converting is the single node that the host ran before it got one for each disk. Until it is "", a dead disk can lose data.
 	Converting NodeID `json:"converting,omitempty"`
 	// AcceptsOneCopy says that master.require_two_copies is off. Only a master on that host sets it.
@@ -118,6 +129,25 @@ func (d HostDisk) HowToBringBack() string {
 	return "see the cause with dmesg, unmount it, check it with fsck, and mount it again"
 }
 
+// Losses returns how many disks the host is set up to lose at once.
+func (h HostDisks) Losses() int {
+	if h.SurvivesTwo {
+		return 2
+	}
+	return 1
+}
+
+// MetadataCopies returns how many disks of the host have a master, unless other hosts have some.
+func (h HostDisks) MetadataCopies() int { return MastersToSurvive(h.Losses()) }
+
+// Fewest returns how many disks must stay in the store.
+func (h HostDisks) Fewest() int {
+	if h.SurvivesTwo {
+		return max(DisksToSurviveTwo, h.Widest)
+	}
+	return max(h.MetadataCopies(), h.Widest)
+}
+
 // Members returns the disks of the store. h may be nil.
 func (h *HostDisks) Members() []HostDisk {
 	if h == nil {
@@ -174,7 +204,11 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 		p.First = fmt.Sprintf("%s is an old clone, so put its original into use: stop weedd, unmount the clone, start weedd with the disk at %s, and see the status again",
 			left[0].Path, h.Disks[original].Path)
 	case len(left) > 0 && mayReturn:
-		p.First = "bring back one of the others, and nothing else is needed; only if they are permanently lost, stop weedd (see weedd recover --help)"
+		lacking := "one"
+		if len(left) < votes/2 {
+			lacking = "two"
+		}
+		p.First = "bring back " + lacking + " of the others, and nothing else is needed; only if they are permanently lost, stop weedd (see weedd recover --help)"
 		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
 	case len(left) > 0:
 		p.First = tryReplaced + "stop weedd (see weedd recover --help); waiting does not help, because a new disk gets its vote only from a leader"

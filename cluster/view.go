@@ -26,6 +26,7 @@ type View struct {
 	Balance     ViewBalance   `json:"balance"`
 	Drains      []ViewDrain   `json:"drains,omitempty"`
 	Coding      ViewCoding    `json:"coding"`
+	Space       ViewSpace     `json:"space,omitzero"`
 	// LeftOvers must be removed before the directories are given back to SeaweedFS.
 	LeftOvers []ViewLeftOver `json:"left_overs,omitempty"`
 	// Adopting lists SeaweedFS's volumes whose adoption has yet to begin.
@@ -63,10 +64,17 @@ type ViewLeftOver struct {
 
 // ViewWork is the copying that remains to be done.
 type ViewWork struct {
-	Copies  int   `json:"copies"`       // copies that are missing, catching up, or to be replaced
-	Bytes   int64 `json:"bytes"`        // yet to be copied
-	Rate    int64 `json:"rate"`         // recent bytes per second, 0 while unknown
-	Seconds int64 `json:"seconds_left"` // at that rate, or UnknownSeconds
+	Copies  int    `json:"copies"`          // copies that are missing, catching up, or to be replaced
+	Bytes   int64  `json:"bytes"`           // yet to be copied
+	Rate    int64  `json:"rate"`            // recent bytes per second, 0 while unknown
+	Seconds int64  `json:"seconds_left"`    // at that rate, or UnknownSeconds
+	Waits   string `json:"waits,omitempty"` // what a repair waits for, if it cannot end by itself
+}
+
+// ViewSpace sums up the disks that work.
+type ViewSpace struct {
+	Available int64 `json:"available"` // bytes that copies and shards can take beside the reserves
+	Freeable  int64 `json:"freeable"`  // the part of these that compactions free when it is needed
 }
 
 // UnknownSeconds is the ViewWork.Seconds of work whose rate is not known yet.
@@ -127,15 +135,16 @@ type ViewMove struct {
 // ViewDrain is the progress of draining a node, or one of its directories. The drain is
 // done when nothing is left there. It keeps new copies away until it is undone.
 type ViewDrain struct {
-	Node     NodeID    `json:"node"`
-	Dir      string    `json:"dir,omitempty"`    // "" for all of the node
-	Work     ViewWork  `json:"work"`             // copies there that entries still name, and their bytes
-	Dropping int       `json:"dropping"`         // copies that have left their volumes but whose files are still there
-	Foreign  int       `json:"foreign"`          // SeaweedFS's volumes there, which are not moved
-	Stuck    int       `json:"stuck"`            // how many of Work.Copies cannot be moved now, for lack of a source or a destination
-	Why      string    `json:"why,omitempty"`    // of the first of those
-	Volume   volume.ID `json:"volume,omitempty"` // the volume that Why is about
-	Done     bool      `json:"done"`
+	Node      NodeID    `json:"node"`
+	Dir       string    `json:"dir,omitempty"`    // "" for all of the node
+	Work      ViewWork  `json:"work"`             // copies there that entries still name, and their bytes
+	Dropping  int       `json:"dropping"`         // copies that have left their volumes but whose files are still there
+	Foreign   int       `json:"foreign"`          // SeaweedFS's volumes there, which are not moved
+	Stuck     int       `json:"stuck"`            // how many of Work.Copies cannot be moved now, for lack of a source or a destination
+	Why       string    `json:"why,omitempty"`    // of the first of those
+	Volume    volume.ID `json:"volume,omitempty"` // the volume that Why is about
+	Done      bool      `json:"done"`
+	Shortfall int64     `json:"shortfall,omitempty"` // bytes of Work for which the other disks have no room; only when the drain begins
 }
 
 // ViewCoding compares volumes kept as copies with volumes kept in shards, and lists those
@@ -201,6 +210,7 @@ type ViewNode struct {
 	ClockMS      int64               `json:"clock_ms,omitempty"`    // milliseconds by which its clock was ahead of the masters' time at its last report
 	Stopped      bool                `json:"stopped,omitempty"`     // it is down after a planned stop
 	ReplacedBy   NodeID              `json:"replaced_by,omitempty"` // it is down, and this node has succeeded it
+	Shortfall    int64               `json:"shortfall,omitempty"`   // on a host with the key disks: bytes of its data for which the other disks have no room
 	CutTails     []volume.CutTail    `json:"-"`                     // for the leader's events
 }
 

@@ -130,26 +130,14 @@ func (v View) AwaitsReports() bool {
 	})
 }
 
-// HasRoomWithout estimates whether the other disks of a host could hold all data beside their reserves: as two copies, or as
-// shards with half as much parity. It reports true if the cluster has other hosts too.
-func (v View) HasRoomWithout(id NodeID) bool {
-	if !v.IsOnlyDisks() || v.Summary == nil {
-		return true
+// HasRoomWithout reports whether the other disks of a host could hold the data of one beside their reserves. It reports
+// true if the cluster has other hosts too.
+func (v View) HasRoomWithout(id NodeID) bool { return v.ShortfallOf(id) == 0 }
+
+// ShortfallOf returns the Shortfall of a node.
+func (v View) ShortfallOf(id NodeID) int64 {
+	if i := slices.IndexFunc(v.Nodes, func(n ViewNode) bool { return n.ID == id }); i >= 0 {
+		return v.Nodes[i].Shortfall
 	}
-	needed := 2*v.Coding.Plain.Bytes + v.Coding.Coded.Bytes*3/2
-	held := map[NodeID]int64{}
-	for _, dir := range v.Summary.Dirs {
-		held[dir.Node] += dir.Disk
-	}
-	var room int64
-	for _, n := range v.Nodes {
-		if n.ID == id || !n.Alive || len(n.Disks) == 0 {
-			continue
-		}
-		d := n.Disks[0]
-		forCompaction := min(int64(d.AllB/16), needed) // no volume is larger
-		free := max(int64(d.FreeB)-int64(d.MinFreeB)-forCompaction, 0)
-		room += min(held[n.ID]+free, needed/2) // no disk has two copies of a volume
-	}
-	return room >= needed
+	return 0
 }

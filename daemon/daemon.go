@@ -45,6 +45,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/bypass"
 	"weedd/volume/base/membudget"
+	"weedd/volume/base/progress"
 	"weedd/volume/base/trace"
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vnet"
@@ -106,7 +107,9 @@ type Daemon struct {
 	closers closeStack
 
 	dir      *datadir.Dir
-	clock    *clock.Clock // the masters' time
+	pulse    vfs.Pulse          // of the disk of dir
+	ownDisks progress.Yardstick // measures the writes of all roles
+	clock    *clock.Clock       // the masters' time
 	key      internalnet.Key
 	trust    *internalnet.Trust
 	port     *internalnet.Port
@@ -190,6 +193,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		return nil, err
 	}
 	d.closers.push(d.dir.Close)
+	d.pulse.Feel(d.opts.FS, d.dir.Path())
 	d.log = d.log.With("node", d.dir.Node())
 	if remedy := datadir.RemedyForRoot(cfg.Data); remedy != "" {
 		d.log.Warn("weedd runs as root in another user's directory; before that user starts it again, run the remedy, also for its disks", "remedy", remedy)

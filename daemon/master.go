@@ -57,7 +57,7 @@ func (d *Daemon) openMaster() (err error) {
 	m := d.master
 	m.Role, err = masterrole.Open(masterrole.Options{
 		Config: d.cfg, Dir: d.dir, FS: d.opts.FS, Clock: d.clock, Mesh: d.mesh, Port: d.port, Dialer: d.dialer(), Log: d.log,
-		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster, HostDisks: d.opts.HostDisks, DiskStalls: d.diskStalls,
+		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster, HostDisks: d.opts.HostDisks, DiskStalls: d.diskStalls, LastBeat: d.pulse.LastBeat, OwnDisks: &d.ownDisks,
 		CheckRemoval: func(ctx context.Context, master string) error { return m.metadata.CheckRemoval(ctx, master) },
 	})
 	if err != nil {
@@ -115,7 +115,7 @@ func (m *masterRole) serve(ctx context.Context) error {
 
 // clusterClient creates the client for the leading master, wherever it is.
 func (d *Daemon) clusterClient() *masterpeer.Client {
-	o := masterpeer.ClientOptions{Conns: d.pool, Masters: func() []cluster.Node {
+	o := masterpeer.ClientOptions{Conns: d.pool, OwnDisks: &d.ownDisks, Masters: func() []cluster.Node {
 		return mastersByNearness(d.mesh.Members(), d.dir.Node())
 	}}
 	if d.master != nil {

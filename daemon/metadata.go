@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"weedd/cluster"
-	"weedd/daemon/config"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/s3/data/keyring"
 	"weedd/daemon/s3/metadata"
@@ -21,13 +20,13 @@ func (d *Daemon) startMetadata() {
 	watcher := new(collector.Watcher)
 	mastersOnHost := 1
 	if d.opts.HostDisks != nil {
-		mastersOnHost = config.MinDisks
+		mastersOnHost = d.opts.HostDisks().MetadataCopies()
 	}
 	m.metadata = metarole.New(metarole.Options{
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
 		Port: d.port, Dialer: d.dialer(), Conns: d.pool, RPC: d.rpc, Clock: d.clock, Keys: m.keys, Log: d.log, Lead: d.newMetadataLeader(watcher),
 		Issuers: d.issuers, AuditTrouble: m.audit.Trouble, NearlyFull: d.opts.MetadataNearlyFull, Delivery: m.courier.Delivery, MastersOnHost: mastersOnHost,
-		DiskStalls: d.diskStalls,
+		DiskStalls: d.diskStalls, LastBeat: d.pulse.LastBeat, OwnDisks: &d.ownDisks,
 		Sweep: func() cluster.S3Sweep {
 			s := m.blobs.State()
 			return cluster.S3Sweep{Lost: watcher.Loss(), Orphans: s.StoppedAt, Undeletable: s.Undeletable.First, Unswept: s.Unswept.First}

@@ -76,6 +76,13 @@ func (d *Daemon) headroomOfMetadata() func(vfs.Space) uint64 {
 	}
 }
 
+func largestDisk(disks []volume.DiskReport) (size uint64) {
+	for _, d := range disks {
+		size = max(size, d.AllB)
+	}
+	return size
+}
+
 // openVolume opens the disks and the public port.
 func (d *Daemon) openVolume() (err error) {
 	v := &volumeRole{}
@@ -127,7 +134,8 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 		Node: d.dir.Node(), Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.remoteShards, Uploads: d.uploads,
 		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
 		Logger: d.log, Tracer: d.tracer, Now: d.clock.Now, HostNow: d.clock.Host, Run: rand.Uint64(), Version: d.opts.Version, Hold: d.cfg.Limits.Hold,
-		Scrub: d.cfg.Volume.Scrub, Repair: int64(d.cfg.Volume.RepairRate), OnLoneWrite: d.loneWrites.add,
+		Scrub: d.cfg.Volume.ScrubPeriod(largestDisk(v.store.Disks())), Repair: int64(d.cfg.Volume.RepairRate), HurriesRebuilds: !d.cfg.Volume.HasRepairRate(),
+		OnLoneWrite: d.loneWrites.add, OwnDisks: &d.ownDisks,
 	})
 	d.closers.push(v.server.Close)
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
@@ -176,7 +184,7 @@ func (v *volumeRole) setLimits(d *Daemon, cfg config.Config) {
 	v.api.SetLimits(d.volumeLimits(cfg))
 	v.service.SetFileLimit(int64(cfg.Limits.FileSize))
 	v.server.SetHold(cfg.Limits.Hold)
-	v.server.SetRepair(int64(cfg.Volume.RepairRate), false)
+	v.server.SetRepair(int64(cfg.Volume.RepairRate), !cfg.Volume.HasRepairRate())
 }
 
 // volumeLimits returns the limits of the public API.

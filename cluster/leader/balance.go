@@ -85,7 +85,7 @@ func (b *balancer) planLocked(view placement.View, settings placement.Settings, 
 }
 
 // startMoves renews the balancing plan when that is due, and begins its next moves, at most one for each node. No
-// move begins during a pause or while repairs are pending. Drains come first too, except for moves off a nearly full
+// move begins during a pause. Repairs and drains come first, except for moves off a nearly full
 // disk. If the plan has no moves, it balances the primaries instead. A move is one change of an entry, so it
 // continues when the leader changes.
 func (t *term) startMoves(view placement.View, now time.Time) {
@@ -101,9 +101,6 @@ func (t *term) startMoves(view placement.View, now time.Time) {
 	}
 	repairing, draining := placement.PendingWork(view, t.opt.Placement)
 	t.moves.noteWaitsFor(repairing, draining) // for the status
-	if repairing {
-		return
-	}
 	running, busy := movesUnderWay(view)
 	var steps []placement.Step
 	var begun []cluster.ViewMove
@@ -111,7 +108,7 @@ func (t *term) startMoves(view placement.View, now time.Time) {
 		if running+len(steps) >= maxConcurrentMoves {
 			break
 		}
-		if vol := findVolume(view, m.Volume); vol != nil && !busy[m.From] && !busy[m.To] && t.mayMove(m, draining) {
+		if vol := findVolume(view, m.Volume); vol != nil && !busy[m.From] && !busy[m.To] && t.mayMove(m, draining || repairing) {
 			steps = append(steps, placement.BeginMove(m, vol.Entry))
 			begun = append(begun, m)
 		}
@@ -132,9 +129,9 @@ func (t *term) startMoves(view placement.View, now time.Time) {
 }
 
 // mayMove reports whether m may begin now. A move off a nearly full disk always may. Others wait while a
-// drain is making copies, or balancing is paused.
-func (t *term) mayMove(m cluster.ViewMove, draining bool) bool {
-	return m.Relief || !draining && t.moves.whyPaused() == ""
+// repair or a drain is making copies, or balancing is paused.
+func (t *term) mayMove(m cluster.ViewMove, copying bool) bool {
+	return m.Relief || !copying && t.moves.whyPaused() == ""
 }
 
 // movesUnderWay counts the volumes that are moving, and returns the nodes that take part.

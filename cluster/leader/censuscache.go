@@ -81,7 +81,7 @@ func (c *censusCache) count(observed placement.View, v *cluster.View, q cluster.
 // volumes that have changed. It returns nil if all must be counted anew: volumes have come or gone, many have changed,
 // or one that has changed has or had something to report.
 func (last *cachedCensus) updated(observed placement.View, v *cluster.View) *census {
-	if len(last.volumes) != len(observed.Volumes) {
+	if len(last.volumes) != len(observed.Volumes) || v.Disks != nil { // the extremes that disks need cannot be adjusted
 		return nil
 	}
 	before, after := placement.View{Nodes: observed.Nodes}, placement.View{Nodes: observed.Nodes}

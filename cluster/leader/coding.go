@@ -42,7 +42,7 @@ type conversionState struct {
 
 func (t *term) codeSettings() placement.CodeSettings {
 	code := t.opt.Coding()
-	code.GarbageThreshold, code.CanRewrite = t.opt.GarbageThreshold, t.checkRewriteSupported() == nil
+	code.Garbage, code.CanRewrite = t.space.garbageRule(), t.checkRewriteSupported() == nil
 	return code
 }
 

@@ -233,7 +233,7 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 		skipCooldown := c.runs[vol.Entry.Volume].mayMakeRoom(now)
 		c.tryOrder(vol, vol.Entry.InSync, now, skipCooldown, load)
 	}
-	c.orderForGarbageLocked(view, threshold, now, load)
+	c.orderForGarbageLocked(view, t.space.garbageRule(), now, load)
 	return steps
 }
 
@@ -245,12 +245,12 @@ func (c *compactions) isAwaitedLocked(view placement.View, shortages []placement
 	return slices.ContainsFunc(shortages, isFullOfGarbage) || len(c.damagedSince) > 0 || slices.ContainsFunc(view.Volumes, hasDeadDamage)
 }
 
-// orderForGarbageLocked orders the compactions of volumes whose share of garbage has reached threshold, or a
-// third of it on a full disk. It also orders those of volumes with a damaged record that no file needs. That
+// orderForGarbageLocked orders the compactions of volumes that are due by the rule, or have a
+// third of its threshold on a full disk. It also orders those of volumes with a damaged record that no file needs. That
 // is urgent, because no copy of an older build can join until the record is gone.
-func (c *compactions) orderForGarbageLocked(view placement.View, threshold float64, now time.Time, load *compactionLoad) {
-	for _, vol := range placement.Compactable(view, threshold/3) {
-		hasGarbage := vol.GarbageShare() >= threshold && !placement.AwaitsGoodBytes(view, &vol)
+func (c *compactions) orderForGarbageLocked(view placement.View, rule placement.GarbageRule, now time.Time, load *compactionLoad) {
+	for _, vol := range placement.Compactable(view, rule.Threshold/3) {
+		hasGarbage := rule.IsDue(&vol) && !placement.AwaitsGoodBytes(view, &vol)
 		if vol.HasDeadDamage() || vol.Entry.State == volume.StateNoRoom || hasGarbage {
 			urgent := vol.HasDeadDamage() && !c.runs[vol.Entry.Volume].hasFailed()
 			c.tryOrder(vol, vol.Entry.InSync, now, urgent, load)

@@ -31,14 +31,14 @@ func (t *term) checkRewriteSupported() error {
 
 // orderRewritesLocked orders rewrites, which compact a volume straight from its shards into ordinary copies, and
 // adds them to load. A volume is rewritten if an operator has requested its compaction. Outside the backoff after a
-// failure, it is also rewritten if it lacks the space to leave its shards otherwise, or these have been damaged for
+// failure, it is also rewritten if it has enough garbage, or its shards have been damaged for
 // rewriteDamagedAfter. It returns the changes of primaries that must come first, and how many of the requested
 // volumes had not been tried before this call.
 func (t *term) orderRewritesLocked(view placement.View, now time.Time, load *compactionLoad) (steps []placement.Step, untried int) {
 	c, manual := &t.compactions, t.compactions.manual
-	threshold := t.opt.GarbageThreshold
+	code := t.codeSettings()
 	if t.volatile.compactionOff() {
-		threshold = 0 // no automatic compaction
+		code.Garbage.Threshold = 0 // no automatic compaction
 	}
 	requestedShare := math.Inf(1) // without a request, no share of garbage is enough
 	if manual != nil {
@@ -46,12 +46,12 @@ func (t *term) orderRewritesLocked(view placement.View, now time.Time, load *com
 	}
 	damagedBefore := c.damagedSince
 	c.damagedSince = map[volume.ID]time.Time{} // refilled below, so that other volumes drop out
-	for _, r := range placement.PlanRewrites(view, t.opt.Placement, threshold, requestedShare) {
+	for _, r := range placement.PlanRewrites(view, t.opt.Placement, code, requestedShare) {
 		e := r.Volume.Entry
 		if r.Waits != "" || t.checkRewriteSupported() != nil { // it cannot begin now, or a master is too old
 			continue
 		}
-		due := r.NeedsSpace
+		due := r.NeedsSpace || r.HasGarbage
 		if r.Damaged {
 			c.damagedSince[e.Volume] = cmp.Or(damagedBefore[e.Volume], now)
 			due = due || now.Sub(c.damagedSince[e.Volume]) >= rewriteDamagedAfter
@@ -104,7 +104,7 @@ func (m *manualCompaction) stillWants(r placement.Rewrite) bool {
 // rewriteProblems reports volumes with damaged shards, and the files that such damage has cost. Lost blobs of S3
 // are left to the leader of S3's metadata, which knows whether they matter.
 func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster.ViewProblem) {
-	noThreshold, noRequest := 0.0, math.Inf(1) // so that garbage is no reason for a rewrite
+	noThreshold, noRequest := placement.CodeSettings{}, math.Inf(1) // so that garbage is no reason for a rewrite
 	for _, r := range placement.PlanRewrites(view, t.opt.Placement, noThreshold, noRequest) {
 		if r.Damaged {
 			out = append(out, adv.damagedShardsProblem(r, t.checkRewriteSupported()))

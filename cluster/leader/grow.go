@@ -144,7 +144,7 @@ func (t *term) growOnce(ctx context.Context, g pendingGrow) ([]*volume.Entry, er
 		observed := t.observed.Wait()
 		ids, err := t.submitGrow(ctx, g)
 		if err == nil {
-			t.shortages.end(g.Spec)
+			t.shortages.end(place{g.Spec, g.ThreeCopies})
 			return t.awaitOpen(ctx, g.GrowRequest, ids)
 		}
 		if last != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) { // the earlier error has the reason
@@ -167,7 +167,7 @@ func (t *term) growOnce(ctx context.Context, g pendingGrow) ([]*volume.Entry, er
 func (t *term) refuseGrow(g pendingGrow, err error) error {
 	switch {
 	case g.TwoCopies:
-		return t.refuseTwoCopies(g.Spec, err)
+		return t.refuseTwoCopies(place{g.Spec, g.ThreeCopies}, err)
 	case t.worthRetrying(err, g.began), volume.IsAny(err, errGrowBackoff, errFreeingSlots):
 		return nil
 	}
@@ -225,7 +225,7 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	}
 	someLag := false
 	if req.TwoCopies {
-		view, someLag = placement.WithoutLagging(view, req.Spec)
+		view, someLag = placement.WithoutLagging(view, req)
 	}
 	if es := placement.WritableVolumes(view, req); len(es) > 0 {
 		return idsOf(es), nil

@@ -134,22 +134,22 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cl
 	step = bringBack + "; if it is permanently lost, " + step
 	if d.Master && v.S3.LacksLeader() {
 		step += cluster.Then + "see to it that the metadata of S3 has a leader, from which a new disk gets it"
-	} else if len(v.Disks.Members()) > cluster.MetadataCopies && len(v.Disks.Faulty()) == 1 && !lacksSource && v.HasRoomWithout(d.Node) {
+	} else if len(v.Disks.Members()) > v.Disks.Fewest() && len(v.Disks.Faulty()) == 1 && !lacksSource && v.HasRoomWithout(d.Node) {
 		step += fmt.Sprintf(" (or do without it: weedd disk remove %s moves all that it had)", volume.ShellQuote(d.Path))
 	}
 	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), "a disk is out of use")
-	if lacksSource && len(v.Disks.Faulty()) == 1 {
+	if lacksSource && len(v.Disks.Faulty()) <= v.Disks.Losses() {
 		step += cluster.Then + "if the command refuses, add --force to give up what only that disk has"
 	}
 	return withReplaceCommand(v, withFirstStep(p, "%s", step), d.Path)
 }
 
-// withReplaceCommand adds the command that replaces a faulty disk. While several are, that needs --force, which is
+// withReplaceCommand adds the command that replaces a faulty disk. While more are than the host is set up to lose, that needs --force, which is
 // printed only if it can lose nothing.
 func withReplaceCommand(v *cluster.View, p cluster.ViewProblem, path string) cluster.ViewProblem {
 	command := "weedd disk replace"
 	switch {
-	case len(v.Disks.Faulty()) == 1:
+	case len(v.Disks.Faulty()) <= v.Disks.Losses():
 	case v.Summary.NotWhole == 0 && !v.S3.LacksLeader():
 		command += " --force"
 	default:
@@ -161,7 +161,7 @@ func withReplaceCommand(v *cluster.View, p cluster.ViewProblem, path string) clu
 // leavingDiskProblem reports a disk that works and is drained, as weedd disk remove leaves it if it is interrupted.
 func leavingDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem {
 	p := warnProblem(diskLeaving, "disk %s is drained and gets no new data, but is still part of the store", d.Path)
-	if len(v.Disks.Members()) <= cluster.MetadataCopies || len(v.Disks.Faulty()) > 0 || !v.HasRoomWithout(d.Node) { // its removal would be refused, or get stuck
+	if len(v.Disks.Members()) <= v.Disks.Fewest() || len(v.Disks.Faulty()) > 0 || !v.HasRoomWithout(d.Node) { // its removal would be refused, or get stuck
 		return withCommand(p, "", "weedd drain --undo", d.Path)
 	}
 	p = withFirstStep(p, "to keep the disk, run weedd drain --undo %s; otherwise finish its removal, unless that is running", volume.ShellQuote(d.Path))

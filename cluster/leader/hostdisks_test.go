@@ -144,6 +144,17 @@ var diskCases = []problemCase{
 		l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "/mnt/d"}})
 		return l, nil
 	}},
+	{is: "loss-would-not-fit", says: "have no room on the others", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.disks(1000, "a", "b", "c")
+		return l, func() { l.disks(100_000, "a", "b", "c") }
+	}},
+	{is: "disk-out-of-use", when: "two of a host that survives two", command: "weedd disk replace /mnt/f", cause: func(t *testing.T) (*lab, func()) {
+		l := survivingTwo(t)
+		l.setDisk("a", cluster.DiskDead)
+		l.setDisk("f", cluster.DiskDead)
+		return l, func() {}
+	}},
 	{is: "disk-cloned", says: "disk /mnt/b is an old clone", cause: func(t *testing.T) (*lab, func()) {
 		l := onDisks(t, 1, "a", "b", "c")
 		l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].OldClone = true })
@@ -499,5 +510,32 @@ func TestAFormerWholeCopyIsNamedBeforeItsShardsAreForgotten(t *testing.T) {
 		l.kill("c")
 		l.mountFormer(cluster.FormerCopy{Path: "/mnt/old", Volume: l.view().Volumes[0].Entry.Volume, Copy: 77, Size: 500})
 		l.sees("its files are to be exported", advises("keep /mnt/old: it has files from before"))
+	})
+}
+
+// survivingTwo returns a lab with six disks, three copies and five masters.
+func survivingTwo(t *testing.T) *lab {
+	nodes := []volume.NodeID{"a", "b", "c", "d", "e", "f"}
+	l := withFiles(t, cluster.ThreeDisks, nodes...)
+	l.replication = cluster.ThreeDisks
+	l.setMasters()
+	for i, id := range nodes {
+		l.addDisk(id, i < 5)
+	}
+	l.changeDisks(func(h *cluster.HostDisks) { h.SurvivesTwo = true })
+	l.repairSoon()
+	return l
+}
+
+func TestAHostSurvivesTwoDisksOnlyWhileDataAndMetadataDo(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := survivingTwo(t)
+		l.survives("any two disks, not this host", shortWait)
+		l.setDisk("f", cluster.DiskDead)
+		l.survives("any two further disks", 2*shortWait)
+		l.setDisk("a", cluster.DiskDead)
+		l.survives("any one further disk", 2*shortWait)
+		l.setDisk("b", cluster.DiskDead)
+		l.survives("not every further disk", 2*shortWait)
 	})
 }

@@ -23,6 +23,7 @@ import (
 	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
 	"weedd/volume"
+	"weedd/volume/base/progress"
 )
 
 // GrowRequest asks for new volumes.
@@ -84,6 +85,8 @@ type Options struct {
 	// Successor is topology.Settings.Successor.
 	Successor func(volume.NodeID) volume.NodeID
 	Placement placement.Settings
+	// OwnDisks stretches the wait for new copies, whose disks are presumably as slow. May be nil.
+	OwnDisks *progress.Yardstick
 	// DefaultReplication is for uploads that name none. It also replaces that of a restored volume if the
 	// nodes cannot meet it.
 	DefaultReplication volume.Placement
@@ -93,6 +96,8 @@ type Options struct {
 	// GarbageThreshold is the share of a volume's bytes, from 0 to 1, that replaced and
 	// deleted files may take before the volume is compacted; 0 is never.
 	GarbageThreshold float64
+	// GarbageMayWait lets large volumes exceed that share while the disks have room to spare.
+	GarbageMayWait bool
 	// Coding returns which volumes go into shards automatically. The result may change.
 	Coding func() placement.CodeSettings
 	// Collections is the maximum number of collections. A tenth of that may be created in

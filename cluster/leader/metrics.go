@@ -145,6 +145,9 @@ func (s scrape) addSummary(v cluster.View) {
 		s.gauge("clock_offset_seconds", "Seconds by which a volume server's clock is ahead of this master's.", ahead.Seconds(), prometheus.Labels{"address": address})
 	}
 
+	s.gauge("space_available_bytes", "Bytes of all disks that new copies and shards can take, with those that are freed when needed.", float64(v.Space.Available), nil)
+	s.gauge("space_freeable_bytes", "The part of the available bytes that compactions free when it is needed.", float64(v.Space.Freeable), nil)
+
 	total, degraded := summary.Total(summary.Adopted(v.Summary.Groups)), v.Summary.Degraded
 	s.gauge("volumes", "Volumes of the cluster.", float64(total.Volumes), nil)
 	s.gauge("volumes_writable", "Volumes that the masters have opened for new files.", float64(total.Open), nil)

@@ -196,7 +196,9 @@ func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcom
 		return cluster.Outcome{}, nil
 	}
 	cat, _ = t.opt.Log.Catalog()
-	progress := placement.DrainProgress(t.topo.View(cat, time.Now()), t.opt.Placement, []catalog.Drain{cmd})
+	view := t.topo.View(cat, time.Now())
+	progress := placement.DrainProgress(view, t.opt.Placement, []catalog.Drain{cmd})
+	progress[0].Shortfall = placement.Shortfall(view, node.ID, d.Dir)
 	return cluster.Outcome{Drain: &progress[0]}, nil
 }
 

@@ -14,7 +14,7 @@ const (
 	// progressInterval is how often the leader counts what is left to copy.
 	progressInterval = 2 * time.Second
 	// rateWindow is the time over which the speed is measured.
-	rateWindow = time.Minute
+	rateWindow = 15 * time.Minute
 )
 
 // progressTracker remembers how much was left to copy, to estimate how long it will take.
@@ -67,11 +67,17 @@ func (p *progressTracker) noteFailedCopies(view placement.View) {
 }
 
 // appendSample returns the samples of the last rateWindow, with latest at the end. It drops all older ones
-// if nothing is left to copy, or if more is left than before: work was added, so the speed is measured afresh.
+// if nothing is left to copy, or nothing has been copied yet. Work that is added counts as if it had always been there.
 func appendSample(past []byteSample, latest byteSample) []byteSample {
-	workAdded := len(past) > 0 && latest.bytes > past[len(past)-1].bytes
-	if latest.bytes == 0 || workAdded {
+	if latest.bytes == 0 || len(past) == 0 {
 		return []byteSample{latest}
+	}
+	last := past[len(past)-1]
+	if hasBegun := last.bytes < past[0].bytes; !hasBegun {
+		past = past[len(past)-1:]
+	}
+	for i := range past {
+		past[i].bytes += max(latest.bytes-last.bytes, 0)
 	}
 	for len(past) > 1 && latest.at.Sub(past[0].at) > rateWindow {
 		past = past[1:]
@@ -112,8 +118,14 @@ func (p *progressTracker) fillView(v *cluster.View, adv *adviser) []cluster.View
 
 // dropHopelessEstimate takes the duration out of v.Repair while some volume has nothing to be copied from, or to.
 func dropHopelessEstimate(v *cluster.View) {
-	blocksRepair := func(p cluster.ViewProblem) bool { return isUnreadable(p) || problemType(p.Type) == repairStuck }
-	if v.Repair.Copies > 0 && slices.ContainsFunc(v.Problems, blocksRepair) {
-		v.Repair.Seconds = cluster.UnknownSeconds
+	lacksPlace := func(p cluster.ViewProblem) bool {
+		return problemType(p.Type) == repairStuck || problemType(p.Type) == shardsStuck
+	}
+	switch {
+	case v.Repair.Copies == 0:
+	case slices.ContainsFunc(v.Problems, isUnreadable):
+		v.Repair.Seconds, v.Repair.Waits = cluster.UnknownSeconds, "a copy to read from"
+	case slices.ContainsFunc(v.Problems, lacksPlace):
+		v.Repair.Seconds, v.Repair.Waits = cluster.UnknownSeconds, "a new disk, or for room"
 	}
 }

@@ -168,7 +168,7 @@ func metadataHostProblems(v *cluster.View) []cluster.ViewProblem {
 		host := hostOf(m.Address)
 		if elsewhere := len(v.Masters) - masters[host]; len(hosts) > 1 && elsewhere <= len(v.Masters)/2 {
 			p := warnProblem(metadataOnOneHost, "one host down would stop S3: its metadata has no majority without %s", host)
-			if host == diskHost(v) && elsewhere >= cluster.MetadataCopies-1 {
+			if host == diskHost(v) && elsewhere >= 2 {
 				return []cluster.ViewProblem{withCommand(p, host, "weedd disk masters 1")}
 			}
 			return []cluster.ViewProblem{withFirstStep(p, "run masters with the section [s3] on three hosts")}

@@ -10,20 +10,23 @@ import (
 
 // survival returns View.Survives for a view that has its totals. That is "" for several hosts, and for one host
 // without the key disks if all its data has several copies. usual is the default replication.
-func survival(v *cluster.View, usual volume.Placement, depending singleHostCount) string {
+func survival(v *cluster.View, usual volume.Placement, counted *census) string {
+	depending := counted.singleHost
 	isSingle := func(g cluster.ViewGroup) bool { return g.Spec.Placement.Copies() == 1 }
 	switch groups := v.Summary.Groups; {
 	case !v.IsOneHost():
 	case v.Disks != nil:
-		return survivalOfDisks(v, usual.Copies() == 1 || depending.single+depending.together > 0)
+		return survivalOfDisks(v, usual.Copies() == 1 || depending.single+depending.together > 0, min(usual.Copies()-1, counted.bearable))
 	case slices.ContainsFunc(groups, isSingle) || len(groups) == 0 && usual.Copies() == 1:
 		return "no dead disk: what is on it has a single copy and would be lost, unless RAID or ZFS is below it"
 	}
 	return ""
 }
 
-// survivalOfDisks says that a host with the key disks survives the loss of any one, or else the first reason why it does not.
-func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
+// survivalOfDisks says that a host with the key disks survives the loss of any one or two, or else the first reason why it does not.
+// bearable is how many further losses all volumes survive, also the next ones to be made.
+func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
+	const needed = 3 // disks, and copies of the metadata, of which one can be lost
 	disks, faulty := v.Disks, v.Disks.Faulty()
 	voters := slices.DeleteFunc(slices.Clone(v.Masters), func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive || isOnFaultyDisk(v, m.ID) })
 	takingWrites := slices.DeleteFunc(disks.Members(), func(d cluster.HostDisk) bool {
@@ -41,17 +44,19 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 		return "not every dead disk: some data is kept on only one"
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
-	case len(disks.Members())-len(faulty) < cluster.MetadataCopies:
+	case len(disks.Members())-len(faulty) < needed:
 		return "no further disk: those that are left can spare none"
-	case len(takingWrites) < cluster.MetadataCopies:
+	case len(takingWrites) < needed:
 		return "not every dead disk: a disk is drained, so the loss of another would stop all uploads"
+	case disks.SurvivesTwo && !disks.AcceptsOneCopy && unknown < 0:
+		return survivalOfTwo(len(faulty), bearable, min(spareMasters(v, voters), len(takingWrites)-2))
 	case lacking > 0:
 		return fmt.Sprintf("no further disk yet: %s %s copies or shards", volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	case slices.ContainsFunc(v.Summary.Dirs, func(d cluster.ViewDir) bool { return isOnFaultyDisk(v, d.Node) }):
 		return "no further disk yet: the copies on the faulty one are not rebuilt"
-	case len(voters) < cluster.MetadataCopies && len(faulty) > 0:
+	case len(voters) < needed && len(faulty) > 0:
 		return "not every further disk: all data has its copies, but the metadata has fewer than three, and the loss of one more would stop the store"
-	case len(voters) < cluster.MetadataCopies || v.S3 != nil && !v.S3.IsWhole():
+	case len(voters) < needed || v.S3 != nil && !v.S3.IsWhole():
 		return "not every dead disk yet: a copy of the metadata is not up to date"
 	case v.S3 != nil && slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool { return m.Full }):
 		return "not every dead disk: one with the metadata is full, so the loss of another would stop all uploads"
@@ -63,4 +68,40 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool) string {
 		return "any one further disk, not this host"
 	}
 	return "any one disk, not this host"
+}
+
+// survivalOfTwo is for a host that is set up to survive the loss of two disks. The data can bear ofData further
+// losses, and uploads and the metadata go on after ofService.
+func survivalOfTwo(faulty, ofData, ofService int) string {
+	further := ""
+	if faulty > 0 {
+		further = "further "
+	}
+	switch {
+	case ofData >= 2 && ofService >= 2:
+		return "any two " + further + "disks, not this host"
+	case ofData == 0:
+		return "no further disk yet: some volumes have no copy or shard to spare"
+	case ofService <= 0:
+		return "not every further disk: all data has a copy to spare, but the metadata has none, and the loss of one more would stop the store"
+	case faulty > 0:
+		return "any one further disk, not this host"
+	case ofData == 1:
+		return "any one disk, not yet two: some volumes lack a copy or shards, or have a lower replication; weedd disk survive 2 raises that"
+	}
+	return "any one disk, not yet two: fewer than five copies of the metadata are up to date and have room"
+}
+
+// spareMasters returns how many of the voters that work can be lost before the cluster's state or the metadata of S3 has no majority.
+func spareMasters(v *cluster.View, working []cluster.ViewMaster) int {
+	votes := len(slices.DeleteFunc(slices.Clone(v.Masters), func(m cluster.ViewMaster) bool { return !m.Voter }))
+	spare := len(working) - (votes/2 + 1)
+	if v.S3 == nil || len(v.S3.Members) == 0 {
+		return spare
+	}
+	voters := slices.DeleteFunc(slices.Clone(v.S3.Members), func(m cluster.NamesMember) bool { return !m.Voter })
+	sound := slices.DeleteFunc(slices.Clone(voters), func(m cluster.NamesMember) bool {
+		return !m.Alive || !m.Current || m.Full || m.Damage != "" || isOnFaultyDisk(v, m.ID)
+	})
+	return min(spare, len(sound)-(len(voters)/2+1))
 }

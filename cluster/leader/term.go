@@ -53,6 +53,7 @@ type term struct {
 	unmark        unmarkRequests
 	compactions   compactions
 	conversions   conversionState
+	space         spaceState
 	progress      progressTracker
 	balancer      balancer
 	primaries     primaryBalancer
@@ -85,7 +86,7 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		ready:       make(chan struct{}),
 		batcher:     batcher{ctx: ctx, log: opt.Log, queue: pace.NewWorklist[*queuedChange]()},
 		growQueue:   growQueue{Worklist: pace.NewWorklist[*queuedGrow](), deletions: map[string]int{}},
-		shortages:   shortages{specs: map[volume.Spec]shortage{}},
+		shortages:   shortages{places: map[place]shortage{}},
 		rebuilds:    rebuildPacer{log: opt.Log, backoffs: map[volume.ID]backoff{}},
 		absences:    absences{lastAliveAt: map[volume.NodeID]time.Time{}},
 		unmark:      unmarkRequests{sentAt: map[volume.ID]map[volume.NodeID]time.Time{}},
@@ -208,7 +209,12 @@ func (t *term) runRound(cat *catalog.Catalog) {
 		t.cadence.requestSurvey()
 	}
 	survey := t.cadence.beginRound(len(cat.Volumes()), now)
-	steps := t.rebuilds.deferNewCopies(placement.Reconcile(view, t.opt.Placement), cat, now)
+	settings := t.opt.Placement.WithDefaults()
+	settings.NewTimeout = t.opt.OwnDisks.Stretch(settings.NewTimeout)
+	if code := t.opt.Coding(); code.IdleAfter > 0 && len(code.Collections) == 0 {
+		settings.ReopenBelow = maxReopened
+	}
+	steps := t.rebuilds.deferNewCopies(placement.Reconcile(view, settings), cat, now)
 	// These monitors feed weedd status. They run before the steps, which remove the copies that have failed.
 	t.progress.noteFailedCopies(view)
 	t.lostDecisions.update(view, now)
@@ -252,6 +258,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 // runSurvey begins compactions, conversions and, if mayMove is set, moves. view has all volumes.
 // It asks for the next survey soon while such work is under way.
 func (t *term) runSurvey(view placement.View, mayMove bool, now time.Time) {
+	t.surveySpace(view)
 	t.scheduleCompactions(view, now)
 	t.startConversions(view, now)
 	if mayMove {

@@ -21,14 +21,14 @@ var errLagging = fmt.Errorf("%w: the node that could take a second copy is catch
 
 // refuseTwoCopies returns the answer to a request for two copies whose attempt has failed with err, or nil if the
 // request should wait. If no node can take the second copy, the answer is never volume.ErrUnavailable, which masters would retry.
-func (t *term) refuseTwoCopies(spec volume.Spec, err error) error {
+func (t *term) refuseTwoCopies(wanted place, err error) error {
 	isTemporary := volume.IsAny(err, errLagging, errGrowBackoff, errFreeingSlots, volume.ErrRoomComing)
 	if !isTemporary && !volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable) {
 		return err // the cause is not a lack of nodes or of space
 	}
 	awaitsReports := time.Since(t.began) < startupGrace && !t.topo.AllReported()
 	switch {
-	case (isTemporary || awaitsReports) && t.shortages.age(spec, time.Now()) < placePatience:
+	case (isTemporary || awaitsReports) && t.shortages.age(wanted, time.Now()) < placePatience:
 		return nil
 	case !t.topo.AllReported() && t.provesDeposed(): // the missing nodes may report to a new leader
 		return &cluster.NotLeaderError{}
@@ -47,33 +47,39 @@ func (t *term) provesDeposed() bool {
 	return errors.Is(err, volume.ErrNotLeader) || t.ctx.Err() != nil
 }
 
-// shortages remembers since when each spec has waited for a place for two copies. So a shortage that lasts
+// place is what a request for two copies, or three, waits for.
+type place struct {
+	spec        volume.Spec
+	threeCopies bool
+}
+
+// shortages remembers since when requests have waited for each place. So a shortage that lasts
 // delays only its first uploads.
 type shortages struct {
-	mu    sync.Mutex
-	specs map[volume.Spec]shortage
+	mu     sync.Mutex
+	places map[place]shortage
 }
 
 type shortage struct{ began, seen time.Time }
 
-// age notes that spec waits for a place, and returns how long it has done so. A shortage that no request has
+// age notes that a request waits for a place, and returns how long requests have done so. A shortage that no request has
 // met for placePatience is forgotten.
-func (s *shortages) age(spec volume.Spec, now time.Time) time.Duration {
+func (s *shortages) age(wanted place, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.specs, func(_ volume.Spec, known shortage) bool { return now.Sub(known.seen) > placePatience })
+	maps.DeleteFunc(s.places, func(_ place, known shortage) bool { return now.Sub(known.seen) > placePatience })
 	began := now
-	if known, ok := s.specs[spec]; ok {
+	if known, ok := s.places[wanted]; ok {
 		began = known.began
 	}
-	s.specs[spec] = shortage{began, now}
+	s.places[wanted] = shortage{began, now}
 	return now.Sub(began)
 }
 
-func (s *shortages) end(spec volume.Spec) {
+func (s *shortages) end(wanted place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.specs, spec)
+	delete(s.places, wanted)
 }
 
 const loneWrites problemType = "lone-writes"

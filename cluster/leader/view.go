@@ -82,6 +82,12 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	observed, counted := t.observe(cat, &v, q, now)
 	v.Volumes, v.Foreign, v.Summary = counted.page.Volumes, counted.page.Foreign, counted.page.Summary
 
+	if v.IsOnlyDisks() {
+		v.Disks.Widest = min(counted.widest, len(v.Disks.Members()))
+	}
+	v.Space = t.space.sum(v.Nodes)
+	t.fillShortfalls(&v, observed, cat, now)
+
 	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes), catalog: cat,
 		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
 	adv.causes = t.causesOfFullDisks(observed, &v)
@@ -89,6 +95,9 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	v.Drains = slices.DeleteFunc(v.Drains, func(d cluster.ViewDrain) bool { return t.isRemovedDisk(&v, cat, d.Node) })
 	coding, stuckConversions := t.conversions.status()
 	v.Balance, v.Coding, v.Oldest = t.moves.status(), coding, cluster.FirstRelease(cat.Version())
+	if v.Disks != nil && v.Disks.SurvivesTwo {
+		v.Oldest = cluster.FirstRelease(max(cat.Version(), cluster.SurviveTwoVersion))
+	}
 	v.Adopting, v.LeftOvers = t.adopter.pendingAdoptions(observed), adv.viewLeftOvers()
 	v.LeftOvers = slices.DeleteFunc(v.LeftOvers, func(l cluster.ViewLeftOver) bool { return isOnFaultyDisk(&v, l.Node) })
 	v.Backup = t.opt.Backup()
@@ -118,11 +127,11 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
 		secondClusterProblems(cat, members, &v),
 		wrongKey.problems(), noKeyProblems(t.opt.AdmitsAnyNode), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members, &v),
-		loneWriteProblems(members, troubled, &v), noRoom, t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
+		loneWriteProblems(members, troubled, &v), noRoom, shortfallProblems(&v), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
 	dropHopelessEstimate(&v)
-	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted.singleHost)
+	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted)
 	v.OutOfReach = adv.findOutOfReach(troubled)
 	adviseOnOutOfReach(&v)
 	adviseOnUnusedFiles(v.Problems)

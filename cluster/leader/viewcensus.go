@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"math"
 	"slices"
 
 	"weedd/cluster"
@@ -16,6 +17,8 @@ type census struct {
 	troubled   []int        // indexes of the volumes that may have a problem
 	repaired   []int        // indexes of the volumes in which damaged records were repaired
 	singleHost singleHostCount
+	// On a host with the key disks: the fewest losses that a volume can bear, and the most disks that one needs.
+	bearable, widest int
 	// needsPlans is set if a volume has a problem whose advice comes from a plan for all volumes.
 	needsPlans bool
 }
@@ -26,6 +29,8 @@ func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery)
 	s := &census{page: cluster.View{Foreign: v.Foreign}, singleHost: newSingleHostCount(observed.Nodes, v.IsOnlyDisks())}
 	alive, b := aliveNodes(v.Nodes), summary.NewBuilder(q, v.Names())
 	var shown cluster.ViewVolume
+	s.bearable = math.MaxInt
+	works := func(h volume.Holder) bool { return alive[h.Node] }
 	for i := range observed.Volumes {
 		vol := &observed.Volumes[i]
 		alive.fill(&shown, vol)
@@ -37,6 +42,9 @@ func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery)
 			s.repaired = append(s.repaired, i)
 		}
 		s.singleHost.add(&shown)
+		if v.Disks != nil && vol.Entry.State != volume.StateNew {
+			s.bearable, s.widest = min(s.bearable, vol.BearableLosses(works)), max(s.widest, vol.NodesNeeded())
+		}
 	}
 	b.Finish(&s.page, func(i int) cluster.ViewVolume { return alive.show(&observed.Volumes[i]) })
 	return s

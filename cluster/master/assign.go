@@ -27,8 +27,9 @@ type Request struct {
 	seed  uint64         // requests with the same seed draw the same primary; 0 is for a draw of its own
 	tally *tallySnapshot // set for a blob of S3, which goes to a local primary while the disks stay even
 
-	twoCopies bool          // a volume that lacks its second copy will not do
-	lagging   volume.NodeID // nor will one with a copy in sync on this node, unless the leader says so
+	twoCopies   bool          // a volume that lacks its second copy will not do
+	threeCopies bool          // with twoCopies: nor will one that lacks its third
+	lagging     volume.NodeID // nor will one with a copy in sync on this node, unless the leader says so
 }
 
 // Assignment is one or more file ids: the first, and Count-1 more, each with the next key. Node
@@ -214,13 +215,13 @@ func errGaveUp(ctx context.Context, why error, format string, args ...any) error
 // growKey identifies a growth under way, so that many requests that find no volume ask the leader
 // only once.
 type growKey struct {
-	spec           volume.Spec
-	dc, rack, node string
-	twoCopies      bool
+	spec                   volume.Spec
+	dc, rack, node         string
+	twoCopies, threeCopies bool
 }
 
 func (r Request) growKey() growKey {
-	return growKey{r.Spec, r.DataCenter, r.Rack, string(r.Node), r.twoCopies}
+	return growKey{r.Spec, r.DataCenter, r.Rack, string(r.Node), r.twoCopies, r.threeCopies}
 }
 
 // logGrowLocked logs how a growth ended. It warns once for each reason, because every upload asks
@@ -287,12 +288,13 @@ func (m *Master) grow(req Request, c *choices) *growRun {
 	if req.twoCopies {
 		patience = min(patience, leaderPatience)
 	}
-	ctx, cancel := context.WithTimeout(m.ctx, patience)
+	ctx, cancel := context.WithTimeout(m.ctx, m.opt.OwnDisks.Stretch(patience))
 	run := &growRun{done: make(chan struct{}), cancel: cancel, waiters: 1}
 	m.growing[key] = run
 	m.start(func(context.Context) {
 		_, err := m.opt.Leader.Grow(ctx, placement.GrowRequest{
-			Spec: req.Spec, Usual: req.Usual, DataCenter: req.DataCenter, Rack: req.Rack, Node: req.Node, From: m.opt.Self, TwoCopies: req.twoCopies,
+			Spec: req.Spec, Usual: req.Usual, DataCenter: req.DataCenter, Rack: req.Rack, Node: req.Node, From: m.opt.Self,
+			TwoCopies: req.twoCopies, ThreeCopies: req.threeCopies,
 		})
 		if req.twoCopies {
 			err = m.judgePlace(ctx, key, c, err)

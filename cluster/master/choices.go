@@ -184,7 +184,7 @@ func (l primaryVolumes) best(c *choices, req Request, tried map[volume.ID]bool) 
 // data center, if it names any.
 func (c *choices) fits(e *volume.Entry, req Request) bool {
 	lags := func(h volume.Holder) bool { return h.Node == req.lagging }
-	if req.twoCopies && (e.LacksSecondCopy() || slices.ContainsFunc(e.InSync, lags)) {
+	if req.twoCopies && (e.LacksSecondCopy() || req.threeCopies && e.LacksThirdCopy() || slices.ContainsFunc(e.InSync, lags)) {
 		return false
 	}
 	if req.DataCenter == "" && req.Rack == "" && req.Node == "" {

@@ -9,6 +9,7 @@ import (
 	"weedd/cluster/catalog"
 	"weedd/volume"
 	"weedd/volume/base/pace"
+	"weedd/volume/base/progress"
 )
 
 // keyAllocator hands out file keys from blocks that the leader granted to this process (rule
@@ -16,8 +17,9 @@ import (
 type keyAllocator struct {
 	fetch func(ctx context.Context, count uint64) (catalog.Block, error)
 	start func(f func(ctx context.Context))
-	floor func() volume.Key // see catalog.KeyFloor
-	now   func() time.Time  // the masters' time
+	floor func() volume.Key   // see catalog.KeyFloor
+	now   func() time.Time    // the masters' time
+	disks *progress.Yardstick // stretches fetchTimeout; may be nil
 	// maxAge is how long a block may be used; 0 is for ever. The next one is fetched after half of it.
 	maxAge time.Duration
 
@@ -145,7 +147,7 @@ func (k *keyAllocator) fetchLocked(count uint64) <-chan struct{} {
 	want, done := max(k.size, count), make(chan struct{})
 	k.fetching = done
 	k.start(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+		ctx, cancel := context.WithTimeout(ctx, k.disks.Stretch(fetchTimeout))
 		defer cancel()
 		askedAt, askedAtMasters := time.Now(), k.now()
 		b, err := k.fetch(ctx, want)

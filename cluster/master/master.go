@@ -89,6 +89,8 @@ type Options struct {
 	OnLoneWrite func()
 	// DiskHangs reports whether a node's disk is known to hang, which gossip may not have told yet. May be nil.
 	DiskHangs func(volume.NodeID) bool
+	// OwnDisks stretches Hold. May be nil.
+	OwnDisks *progress.Yardstick
 	// AddToTally calls Master.AddToTally at the leader. It may be nil, and needs Decisions.
 	AddToTally func(ctx context.Context, counts Tally) (Tally, error)
 }
@@ -139,8 +141,8 @@ func New(opt Options) *Master {
 	m.SetHold(opt.Hold)
 	m.tally.known, m.tally.untold = Tally{}, Tally{}
 	floor := func() volume.Key { return m.choices().cat.KeyFloor() }
-	m.keys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor, now: opt.Now}
-	m.blobKeys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor, now: opt.Now, maxAge: blobKeysLast}
+	m.keys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor, now: opt.Now, disks: opt.OwnDisks}
+	m.blobKeys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: floor, now: opt.Now, disks: opt.OwnDisks, maxAge: blobKeysLast}
 	if opt.Decisions != nil {
 		m.start(m.runSync)
 	}
@@ -156,7 +158,7 @@ func (m *Master) withHoldLimit(ctx context.Context) (context.Context, context.Ca
 	return progress.LazyContext(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
 		ctx, cancelCause := context.WithCancelCause(ctx)
 		stop := context.AfterFunc(m.ctx, func() { cancelCause(context.Cause(m.ctx)) })
-		ctx, cancel := progress.Limit(ctx, time.Duration(m.hold.Load()))
+		ctx, cancel := progress.LimitBy(ctx, m.opt.OwnDisks, time.Duration(m.hold.Load()))
 		return ctx, func() {
 			stop()
 			cancel()

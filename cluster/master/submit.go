@@ -33,7 +33,10 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 	req.twoCopies = m.needsTwo.Load()
 	file, err := m.store(ctx, req, n)
 	if err == nil && file.isLone() {
-		file, err = m.storeSecondCopy(ctx, req, n, file)
+		file, err = m.storeCopies(ctx, req, n, file, 2)
+	}
+	if err == nil && m.choices().mayPlaceThird(file) {
+		file, err = m.storeCopies(ctx, req, n, file, 3)
 	}
 	if err != nil {
 		return Assignment{}, volume.PutResult{}, explainNoPlace(err)

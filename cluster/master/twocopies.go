@@ -20,6 +20,8 @@ const (
 	refusalLasts = time.Second
 	// twoCopiesVersion is the first protocol version whose leaders know GrowRequest.TwoCopies.
 	twoCopiesVersion = 5
+	// threeCopiesVersion is the same for GrowRequest.ThreeCopies.
+	threeCopiesVersion = 6
 )
 
 // errNoPlace says that no volume with two copies in sync can be had now. It comes with its reason.
@@ -31,52 +33,66 @@ func (m *Master) RequireTwoCopies(required bool) { m.needsTwo.Store(required) }
 // isLone reports whether only one node has the file, although the replication asks for more.
 func (f storedFile) isLone() bool { return f.put.AloneIn != 0 }
 
-// storeSecondCopy gets a lone file onto two nodes. Either its volume gains a copy, or n is stored again in another
-// volume. If there is no place for that, it returns the lone file, unless req asks for two copies. It has all files
-// deleted that it does not return.
-func (m *Master) storeSecondCopy(ctx context.Context, req Request, n *needle.Needle, lone storedFile) (kept storedFile, err error) {
-	stored := []Assignment{lone.Assignment}
+// shortIn returns the epoch in which the file was acknowledged with fewer than so many copies, 2 or 3, although the
+// replication asks for them. It returns 0 if the file has them.
+func (f storedFile) shortIn(copies int) volume.Epoch {
+	if copies == 2 {
+		return f.put.AloneIn
+	}
+	return f.put.NoThirdIn
+}
+
+// storeCopies gets a file that is short of copies onto so many nodes, 2 or 3. Either its volume gains a copy, or n is
+// stored again in another volume. If there is no place for that, it returns the short file, unless req asks for those
+// copies. It has all files deleted that it does not return.
+func (m *Master) storeCopies(ctx context.Context, req Request, n *needle.Needle, short storedFile, copies int) (kept storedFile, err error) {
+	stored := []Assignment{short.Assignment}
 	defer func() { m.Discard(slices.DeleteFunc(stored, func(a Assignment) bool { return a.ID == kept.ID })) }()
-	required := req.twoCopies
-	req.twoCopies = true
-	for last := lone; ; {
-		req.lagging = m.choices().otherHolder(last.Assignment)
+	required := req.twoCopies && copies == 2
+	req.twoCopies, req.threeCopies = true, copies == 3
+	for last := short; ; {
+		req.lagging = m.choices().laggingHolder(last.Assignment, copies)
 		_, _, err = m.choose(ctx, req, nil)
-		if m.choices().hasCopied(lone) {
-			lone.put.AloneIn = 0
-			return lone, nil
+		if m.choices().hasCopied(short, copies) {
+			short.put.AloneIn = 0
+			return short, nil
 		}
 		if err == nil {
 			last, err = m.store(ctx, req, n)
 		}
 		switch {
 		case !required && (errors.Is(err, errNoPlace) || isPermanent(err)):
-			return lone, nil
+			return short, nil
 		case err != nil:
 			return storedFile{}, err
-		case !last.isLone():
+		case last.shortIn(copies) == 0:
 			return last, nil
 		}
 		stored = append(stored, last.Assignment)
 	}
 }
 
-// otherHolder returns the node that should have had the second copy of a; "" if the entry names none.
-func (c *choices) otherHolder(a Assignment) volume.NodeID {
+// laggingHolder returns the node that should have had the last of so many copies of a; "" if the entry names none.
+func (c *choices) laggingHolder(a Assignment, copies int) volume.NodeID {
 	if e, ok := c.cat.Volume(a.ID.Volume); ok {
-		for _, h := range slices.Concat(e.InSync, e.Joining) {
-			if h.Node != a.Node.ID {
-				return h.Node
-			}
+		holders := volume.NodesOf(slices.Concat(e.InSync, e.Joining))
+		if others := slices.DeleteFunc(holders, func(n volume.NodeID) bool { return n == a.Node.ID }); len(others) >= copies-1 {
+			return others[copies-2]
 		}
 	}
 	return ""
 }
 
-// hasCopied reports whether a second copy has come in sync since a lone file was stored. It then has the file (rule R9).
-func (c *choices) hasCopied(lone storedFile) bool {
-	e, ok := c.cat.Volume(lone.ID.Volume)
-	return ok && e.Epoch > lone.put.AloneIn && len(e.InSync) > 1
+// hasCopied reports whether so many copies have come in sync since a short file was stored. They then have the file (rule R9).
+func (c *choices) hasCopied(short storedFile, copies int) bool {
+	e, ok := c.cat.Volume(short.ID.Volume)
+	return ok && e.Epoch > short.shortIn(copies) && len(e.InSync) >= copies
+}
+
+// mayPlaceThird reports whether a file lacks a third copy, and more than three volume servers could take one. With only
+// three, the one that has just failed to would be asked again.
+func (c *choices) mayPlaceThird(f storedFile) bool {
+	return f.put.NoThirdIn != 0 && !f.isLone() && len(c.nodes) > 3
 }
 
 // refusal is the finding that there is no place for two copies.
@@ -116,8 +132,12 @@ func (m *Master) knownRefusal(req Request, c *choices) error {
 	if !req.twoCopies {
 		return nil
 	}
-	if !m.allMastersSupport(twoCopiesVersion) {
-		return fmt.Errorf("%w: not all masters run %s yet", errNoPlace, cluster.FirstRelease(twoCopiesVersion).Number)
+	version := uint8(twoCopiesVersion)
+	if req.threeCopies {
+		version = threeCopiesVersion
+	}
+	if !m.allMastersSupport(version) {
+		return fmt.Errorf("%w: not all masters run %s yet", errNoPlace, cluster.FirstRelease(version).Number)
 	}
 	m.mu.Lock()
 	r := m.refusals[req.growKey()]

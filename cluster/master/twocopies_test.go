@@ -200,3 +200,30 @@ func TestTheSettingRefusesLoneFiles(t *testing.T) {
 		}
 	})
 }
+
+func TestAFileWithTwoOfThreeCopiesIsStoredAgainIfThreeHaveAPlace(t *testing.T) {
+	for name, want := range map[string]int{"there is a place": 3, "there is none": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				spec := volume.Spec{Placement: cluster.ThreeDisks}
+				c := mastertest.New(mastertest.Node("a", "", ""), mastertest.Node("b", "", ""), mastertest.Node("c", "", ""), mastertest.Node("d", "", ""))
+				c.Change(c.Make(spec, "a", "b", "c"), func(e *volume.Entry) { e.InSync, e.Joining = e.InSync[:2], e.InSync[2:] })
+				c.OnGrow = func(ctx context.Context, req placement.GrowRequest) error {
+					if req.ThreeCopies && want == 2 {
+						return hasNoPlace(nil, ctx)
+					}
+					return nil
+				}
+				m := master.New(master.Options{Log: c, Gossip: c, Leader: c, Volumes: c, Self: "a", Logger: slog.New(slog.DiscardHandler)})
+				defer m.Close()
+				m.RequireTwoCopies(true)
+				a, _, err := m.Submit(t.Context(), master.Request{Spec: spec}, &needle.Needle{Data: []byte("x")})
+				cat, _ := c.Catalog()
+				if e, _ := cat.Volume(a.ID.Volume); err != nil || len(e.InSync) != want {
+					t.Errorf("stored in %+v, %v", e, err)
+				}
+			})
+		})
+	}
+}

@@ -29,6 +29,7 @@ type candidate struct {
 	primaries  int                     // volumes of which it is the primary
 	copies     int                     // copies it has
 	joining    int                     // copies it is making now
+	incoming   int64                   // bytes that those have yet to write
 	specCopies int                     // copies of open volumes of the planned spec, including those planned here
 }
 
@@ -124,6 +125,10 @@ func (c *candidates) countVolume(vol *Volume) {
 			// A joining copy is no work for its node while it waits for a rewrite, or has failed.
 			if joins := i == 1; joins && !vol.hasUnrepairableShards() && !vol.isBad(h) {
 				s.joining++
+				s.incoming += vol.bytesToArrive(h)
+			}
+			if takesOverShards := i == 0 && e.Coding != nil && !vol.isBad(h); takesOverShards {
+				s.incoming += vol.bytesToArrive(h)
 			}
 			if h.Node == e.Primary {
 				s.primaries++

@@ -18,11 +18,12 @@ import (
 // CodeSettings select which volumes go into shards automatically, and into how many. With the
 // zero value only operators put volumes into shards.
 type CodeSettings struct {
-	IdleAfter        time.Duration // for volumes that have been quiet for so long; 0: none
-	Collections      []string      // only for these; nil: for all
-	Data, Parity     int           // 0: 10+4 if there are enough hosts, else 4+2
-	GarbageThreshold float64       // share of garbage from which a volume is compacted, 0: never
-	CanRewrite       bool          // the masters know rewrites, see Rewrite
+	IdleAfter    time.Duration // for volumes that have been quiet for so long; 0: none
+	Collections  []string      // only for these; nil: for all
+	Data, Parity int           // 0: 10+4 if there are enough hosts, else 4+2
+	Narrows      bool          // in place of those, the first of 6+2, 4+2 and 3+2 for which there are nodes
+	Garbage      GarbageRule
+	CanRewrite   bool // the masters know rewrites, see Rewrite
 }
 
 func (c CodeSettings) appliesTo(collection string) bool {
@@ -34,8 +35,8 @@ const (
 	maxConversionsPerNode = 2
 	// maxPostponedConversions ends a plan: each has chosen among all nodes, only to wait for other work.
 	maxPostponedConversions = 200
-	// shardGarbageThreshold is the share of garbage from which a volume in shards is decoded
-	// and compacted. If plain volumes are compacted only at a higher share, that one counts.
+	// shardGarbageThreshold is the share of garbage from which a volume in shards is
+	// compacted, if the operator has set the threshold. If plain volumes are compacted only at a higher share, that one counts.
 	shardGarbageThreshold = 0.5
 )
 
@@ -151,10 +152,13 @@ func conversionCandidates(v View, code CodeSettings) (volumes []*Volume) {
 	}
 	slices.SortFunc(volumes, func(a, b *Volume) int {
 		return cmp.Or(falseFirst(!a.hasOperatorsMark(), !b.hasOperatorsMark()),
-			cmp.Compare(b.SinceLastWrite, a.SinceLastWrite), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
+			cmp.Compare(b.sinceLastUpload(), a.sinceLastUpload()), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
 	})
 	return volumes
 }
+
+// sinceLastUpload is how long vol has been quiet. Deletions do not count, or a backup's daily pruning would keep it out of shards.
+func (vol *Volume) sinceLastUpload() time.Duration { return vol.SinceLastWrite + vol.DeletingFor }
 
 func (vol *Volume) isConverting() bool {
 	return vol.Entry.Coding != nil && vol.Entry.Coding.Stage != volume.CodingDone
@@ -172,7 +176,7 @@ func (vol *Volume) mayConvert(code CodeSettings) bool {
 	case e.Form != "": // an operator has chosen
 		return e.Form == volume.FormShards
 	default:
-		return code.appliesTo(e.Spec.Collection) && vol.SinceLastWrite >= code.IdleAfter
+		return code.appliesTo(e.Spec.Collection) && vol.sinceLastUpload() >= code.IdleAfter
 	}
 }
 
@@ -303,21 +307,22 @@ func (p *planner) planConversion(vol *Volume, code CodeSettings) (s Step, blocke
 }
 
 // whyLeaveShards says why a volume in shards should become whole copies again; "" if it should
-// not. The reasons are an operator's request, much garbage, or a tail so long that shards save
+// not. The reasons are an operator's request, much garbage while the masters know no rewrites, or a tail so long that shards save
 // no space.
 func (vol *Volume) whyLeaveShards(code CodeSettings) string {
 	e, r := vol.Entry, vol.reportFrom(vol.Entry.Primary)
 	if e.Form == volume.FormPlain {
 		return "an operator requested whole copies"
 	}
-	isReported, compactsAutomatically := r != nil && r.Epoch == e.Epoch, code.GarbageThreshold != 0
+	isReported, compactsAutomatically := r != nil && r.Epoch == e.Epoch, code.Garbage.Threshold != 0
 	if !isReported || !compactsAutomatically || e.Coding.Stage != volume.CodingDone {
 		return ""
 	}
-	if code.CanRewrite && (r.Compacting || vol.needsRewriteForSpace(code.GarbageThreshold)) {
-		return "" // it is compacted straight from its shards, which needs less space
+	isDue := code.Garbage.IsDue(vol)
+	if code.CanRewrite && (r.Compacting || isDue || vol.needsRewriteForSpace(code.Garbage.Threshold)) {
+		return "" // it is compacted straight from its shards, which writes less
 	}
-	if vol.exceedsShardGarbage(code.GarbageThreshold) {
+	if isDue {
 		return fmt.Sprintf("%.0f%% of it is deleted and replaced files, so it needs compaction", 100*vol.GarbageShare())
 	}
 	// The shards cover the volume up to end. Each holder keeps all of the tail after that, and there is no
@@ -385,10 +390,10 @@ func (p *planner) planEncoding(vol *Volume, code CodeSettings) (s Step, blocker 
 		return s, noConversion{why: fmt.Sprintf("its records have version %d, which is not put into shards", r.Version), permanent: true}
 	case len(p.strays[e.Volume]) > 0:
 		return s, noConversion{why: "other files with its volume number must be compared with it first"}
-	case code.GarbageThreshold > 0 && vol.GarbageShare() >= code.GarbageThreshold:
+	case code.Garbage.IsDue(vol):
 		return s, noConversion{why: "it must be compacted first"}
-	case e.Form == "" && vol.SinceLastWrite < code.IdleAfter:
-		return s, noConversion{why: fmt.Sprintf("its last write was %v ago; it goes into shards after %v without writes", vol.SinceLastWrite.Round(time.Second), code.IdleAfter)}
+	case e.Form == "" && vol.sinceLastUpload() < code.IdleAfter:
+		return s, noConversion{why: fmt.Sprintf("its last write was %v ago; it goes into shards after %v without writes", vol.sinceLastUpload().Round(time.Second), code.IdleAfter)}
 	}
 	l, why := p.chooseShardLayout(vol, code)
 	if why != "" {
@@ -406,7 +411,7 @@ func (p *planner) beginEncoding(vol *Volume, l shardLayout, code CodeSettings) S
 		h, _, ok := e.Holder(s.ID)
 		if !ok {
 			h = volume.Holder{Node: s.ID}
-			d.addJoining(h, s)
+			d.addJoining(h, s, l.shardLength(d.next.Coding.End)*int64(bits.OnesCount32(l.parts[i])))
 		}
 		d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Copy: h.Copy, Shards: l.parts[i]})
 	}
@@ -444,6 +449,9 @@ func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayo
 }
 
 func (c CodeSettings) shardSchemes() []shardLayout {
+	if c.Narrows {
+		return []shardLayout{{data: 6, parity: 2}, {data: 4, parity: 2}, {data: 3, parity: 2}}
+	}
 	if c.Data > 0 {
 		return []shardLayout{{data: c.Data, parity: c.Parity}}
 	}
@@ -643,9 +651,9 @@ func worstCaseLoss[K comparable](shards map[K]int, n int) (lost int) {
 	return lost
 }
 
-// whyTooFewNodes explains why the shards of l do not survive the losses that placement p
-// requires: how many nodes they need, and how many are eligible.
-func (l *shardLayout) whyTooFewNodes(p volume.Placement, pl *planner) string {
+// nodesNeeded returns on how many nodes the shards survive the losses that placement p requires. If it is more than
+// there are shards, no number will do.
+func (l shardLayout) nodesNeeded(p volume.Placement) int {
 	all, lost := l.data+l.parity, p.Copies()-1
 	need := 2*lost + 1 // a majority must be left, for deletions to go on (rule R20)
 	// With the shards spread evenly over n nodes, this many are on the fullest nodes that may be lost.
@@ -653,6 +661,13 @@ func (l *shardLayout) whyTooFewNodes(p volume.Placement, pl *planner) string {
 	for need <= all && lostShards(need) > l.parity {
 		need++
 	}
+	return need
+}
+
+// whyTooFewNodes explains why the shards of l do not survive the losses that placement p
+// requires: how many nodes they need, and how many are eligible.
+func (l *shardLayout) whyTooFewNodes(p volume.Placement, pl *planner) string {
+	all, need := l.data+l.parity, l.nodesNeeded(p)
 	if need > all {
 		return fmt.Sprintf("%d+%d shards survive fewer failures than copies with placement %s, on any number of nodes", l.data, l.parity, p)
 	}

@@ -219,7 +219,7 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns, code := coders("x/r/a", "x/r/b", "x/r/c"), placement.CodeSettings{IdleAfter: time.Hour, GarbageThreshold: 0.3}
+			ns, code := coders("x/r/a", "x/r/b", "x/r/c"), placement.CodeSettings{IdleAfter: time.Hour, Garbage: placement.GarbageRule{Threshold: 0.3}}
 			v := placement.View{Nodes: ns, Volumes: []placement.Volume{quiet(ns, 1)}}
 			if tt.do != nil {
 				tt.do(&v.Volumes[0], &v, &code)

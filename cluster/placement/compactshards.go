@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+	"sync"
 
 	"weedd/cluster/catalog"
 	"weedd/volume"
@@ -18,6 +19,8 @@ type Rewrite struct {
 	// Damaged says that its shards cannot be repaired. NeedsSpace says that it has to leave its
 	// shards, and that there may be no space to restore all of it first.
 	Damaged, NeedsSpace bool
+	// HasGarbage says that it has all its shards, and enough garbage for the GarbageRule.
+	HasGarbage bool
 	// MayNotFit says that a chosen copy seems to lack the space even for the live files.
 	MayNotFit   bool
 	PrimaryStep *Step  // makes one of the chosen copies the primary first; nil if one is
@@ -28,23 +31,25 @@ type Rewrite struct {
 }
 
 // PlanRewrites plans a rewrite for each volume in shards that is damaged, lacks the space to be
-// decoded, or has at least that share of garbage. The damaged ones come first, then those with
-// the most garbage. threshold is the share from which volumes are compacted automatically, 0
-// for never.
-func PlanRewrites(v View, settings Settings, threshold, share float64) (out []Rewrite) {
+// decoded, is due by code.Garbage, or has at least that share of garbage. The damaged ones come first, then those with
+// the most garbage. A rewrite that takes space waits until the volumes before it are in shards again.
+func PlanRewrites(v View, settings Settings, code CodeSettings, share float64) (out []Rewrite) {
 	var p *planner
+	hasQueue := sync.OnceValue(func() bool { return v.hasQueueForShards(code) })
 	for vol := range v.eachVolume {
 		if c := vol.Entry.Coding; c == nil || c.Stage == volume.CodingBegun || vol.Entry.Unsure {
 			continue
 		}
-		r := Rewrite{Volume: *vol, Damaged: vol.hasUnrepairableShards(), NeedsSpace: vol.needsRewriteForSpace(threshold)}
-		if !r.Damaged && !r.NeedsSpace && (vol.GarbageShare() == 0 || vol.GarbageShare() < share) {
+		r := Rewrite{Volume: *vol, Damaged: vol.hasUnrepairableShards(), NeedsSpace: vol.needsRewriteForSpace(code.Garbage.Threshold)}
+		r.HasGarbage = code.Garbage.IsDue(vol) && !(vol.growsByRewrite() && hasQueue())
+		if !r.Damaged && !r.NeedsSpace && !r.HasGarbage && (vol.GarbageShare() == 0 || vol.GarbageShare() < share) {
 			continue
 		}
 		if p == nil { // most calls need none
 			p = newPlanner(v, settings)
 		}
 		r.Waits = p.draftOf(vol).planRewrite(&r)
+		r.HasGarbage = r.HasGarbage && !r.MayNotFit && p.shardsNeedNothing(vol) && !vol.hasBadFiles()
 		out = append(out, r)
 	}
 	urgency := func(r Rewrite) float64 {
@@ -81,14 +86,13 @@ func (vol *Volume) needsRewriteForSpace(threshold float64) bool {
 	return vol.isWorthARewriteForSpace(threshold) && vol.anyReport(e.InSync, func(r *volume.CopyReport) bool { return r.NoRoom })
 }
 
+// minShardGarbage is the share of garbage below which no volume in shards is compacted by itself.
+const minShardGarbage = 1.0 / 3
+
 // isWorthARewriteForSpace reports whether a volume in shards has so much garbage that two whole copies of
 // the rest take less than its shards.
 func (vol *Volume) isWorthARewriteForSpace(threshold float64) bool {
-	return threshold > 0 && vol.GarbageShare() >= max(1.0/3, threshold)
-}
-
-func (vol *Volume) exceedsShardGarbage(threshold float64) bool {
-	return threshold > 0 && vol.GarbageShare() >= max(shardGarbageThreshold, threshold)
+	return threshold > 0 && vol.GarbageShare() >= max(minShardGarbage, threshold)
 }
 
 // planRewrite plans the compaction of a volume in shards into ordinary copies. It fills in r

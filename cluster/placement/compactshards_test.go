@@ -44,7 +44,7 @@ func TestARewriteAbandonsOnlyShardsThatCannotReturn(t *testing.T) {
 		if waits {
 			abandoned = 0
 		}
-		r := placement.PlanRewrites(v, placement.Settings{}, 0, 1)[0]
+		r := placement.PlanRewrites(v, placement.Settings{}, placement.CodeSettings{}, 1)[0]
 		if r.Awaited != c.awaited || (r.Waits != "") != waits || r.Order.MissingShards != abandoned || !waits && len(r.Order.Copies) != 2 {
 			t.Errorf("%s: waits %q for %v, order %+v", name, r.Waits, r.Awaited, r.Order)
 		}
@@ -52,7 +52,7 @@ func TestARewriteAbandonsOnlyShardsThatCannotReturn(t *testing.T) {
 		for _, c := range v.Volumes[0].Copies {
 			c.Report.DeletedB = c.Report.Size / 2
 		}
-		if r := placement.PlanRewrites(v, placement.Settings{}, 0, 0.1)[0]; r.Waits != "" || r.Order.MissingShards != abandoned {
+		if r := placement.PlanRewrites(v, placement.Settings{}, placement.CodeSettings{}, 0.1)[0]; r.Waits != "" || r.Order.MissingShards != abandoned {
 			t.Errorf("%s, without damage: waits %q, order %+v", name, r.Waits, r.Order)
 		}
 	}

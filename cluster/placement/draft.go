@@ -240,7 +240,7 @@ func (d *draft) addMissingCopies() {
 			d.addReason("%s", d.whyReplaced(dropped))
 		}
 		d.addReason("a new copy joins on node %s%s", node, d.replacementReason(replaced))
-		d.addJoining(volume.Holder{Node: node}, d.byID[node])
+		d.addJoining(volume.Holder{Node: node}, d.byID[node], d.vol.size())
 		staying = append(staying, node)
 	}
 }
@@ -332,7 +332,9 @@ func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Hold
 	holdsNone := func(s *candidate) bool {
 		return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !volume.HasNode(holders, s.ID)
 	}
-	usable := func(s *candidate) bool { return s.joining < d.settings.RepairCopies && holdsNone(s) }
+	usable := func(s *candidate) bool {
+		return s.joining < d.settings.RepairCopies && holdsNone(s) && d.fitsRebuild(s, d.vol.size())
+	}
 	fits := func(node volume.NodeID) bool {
 		return !slices.Contains(staying, node) && d.fitsPlacement(d.next.Spec.Placement, append(slices.Clip(staying), node))
 	}
@@ -348,7 +350,7 @@ func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Hold
 		if s == nil || !s.acceptsCopies() || !holdsNone(s) || !fits(src.Node) {
 			continue
 		}
-		if usable(s) {
+		if s.joining < d.settings.RepairCopies {
 			return src.Node, true
 		}
 		busy = true
@@ -419,6 +421,7 @@ func (d *draft) updateSpaceState() {
 		d.addReason("all of its copies can accept new files again")
 	case d.next.State == volume.StateFull && d.shouldReopen(d.vol):
 		d.next.State = volume.StateOpen
+		d.open[d.next.Spec]++
 		d.addReason("compaction has made room for new files")
 	}
 	if d.next.State == volume.StateOpen && d.reachedSizeLimit(d.vol) {
@@ -447,7 +450,9 @@ func (p *planner) draftOf(vol *Volume) *draft {
 	return d
 }
 
-func (d *draft) addJoining(h volume.Holder, s *candidate) {
+// addJoining adds the copy h on s, which will write n bytes there.
+func (d *draft) addJoining(h volume.Holder, s *candidate, n int64) {
+	s.incoming += n
 	d.next.Joining = append(d.next.Joining, h)
 	s.freeSlots[d.diskTypeOf(s, &d.next)]--
 	s.copies++

@@ -257,6 +257,8 @@ func (d *draft) whyNoNodeFits(staying []volume.NodeID, holders []volume.Holder) 
 			reason = fmt.Sprintf("is in the wrong location (%s) for placement %s", s.zone(), d.next.Spec.Placement)
 		case !s.hasFreeSlot(d.diskTypeOf(s, &d.next)):
 			reason = "has no space: " + s.whyFull(d.diskTypeOf(s, &d.next))
+		case !d.fitsRebuild(s, d.vol.size()):
+			reason = "has no space: too little is free beside its reserves"
 		case s.joining >= d.settings.RepairCopies:
 			reason = "is already building " + volume.Count(s.joining, "copy")
 		default:
@@ -339,6 +341,21 @@ func (vol *Volume) bytesToCatchUp(h volume.Holder) int64 {
 		return max(vol.size()-r.Size, 0)
 	}
 	return vol.size()
+}
+
+// bytesToArrive returns what the copy h has yet to write, if it is joining or has shards.
+func (vol *Volume) bytesToArrive(h volume.Holder) int64 {
+	c, r := vol.Entry.Coding, vol.exactReport(h)
+	if c == nil {
+		return vol.bytesToCatchUp(h)
+	}
+	part, arrived := c.Shards(h.Copy), int64(0)
+	if r != nil {
+		part, arrived = part&^r.Shards.Here, r.Receiving
+	} else if !slices.Contains(vol.Entry.Joining, h) { // it has them, and has not said so yet
+		return 0
+	}
+	return max(vol.shardLength()*int64(bits.OnesCount32(part))-arrived, 0)
 }
 
 // DrainProgress returns the progress of the drains.

@@ -24,13 +24,25 @@ func (p *planner) shouldReopen(vol *Volume) bool {
 	e := vol.Entry
 	wasCompacted := e.Generation > 0
 	staysClosed := e.Adopted() || e.Coding != nil || e.Form == volume.FormShards // these never get new files
-	if e.State != volume.StateFull || !wasCompacted || staysClosed {
+	hasEnoughOpen := p.settings.ReopenBelow > 0 && p.open[e.Spec] >= p.settings.ReopenBelow && e.Spec.TTL.IsZero() && e.Spec.Placement.Copies() > 1
+	if e.State != volume.StateFull || !wasCompacted || staysClosed || hasEnoughOpen {
 		return false
 	}
 	h, _, _ := e.Holder(e.Primary)
 	r := vol.exactReport(h)
 	return r != nil && r.State == volume.CopyHealthy && r.Generation == e.Generation &&
 		r.Size <= p.sizeLimit(vol)/4*3 && vol.farFromExpiry() && p.spaceForNewFiles(vol) == spaceAvailable
+}
+
+func (p *planner) countOpenVolumes(v View) {
+	for kind, d := range v.Resting.demands() {
+		p.open[kind.spec] += len(d.open)
+	}
+	for vol := range v.eachVolume {
+		if !vol.atRest && vol.Entry.State == volume.StateOpen {
+			p.open[vol.Entry.Spec]++
+		}
+	}
 }
 
 func (vol *Volume) isEmptyCopy(h volume.Holder) bool {

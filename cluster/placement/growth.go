@@ -230,7 +230,7 @@ func (c *candidates) writability(vol *Volume) (writable, complete bool) {
 // satisfies reports whether the copies in sync of e are as req asks for them.
 func (c *candidates) satisfies(e *volume.Entry, req GrowRequest) bool {
 	notReady := func(h volume.Holder) bool { return c.byID[h.Node] == nil || !c.byID[h.Node].Ready }
-	if req.TwoCopies && (e.LacksSecondCopy() || slices.ContainsFunc(e.InSync, notReady)) {
+	if req.lacksCopies(e) || req.TwoCopies && slices.ContainsFunc(e.InSync, notReady) {
 		return false
 	}
 	primary := c.byID[e.Primary]
@@ -238,13 +238,13 @@ func (c *candidates) satisfies(e *volume.Entry, req GrowRequest) bool {
 }
 
 // WithoutLagging returns a view in which the nodes that lag are not ready, and reports whether there are any. A node
-// lags while it is ready, and a writable volume of spec waits for it as its second copy. It has probably just failed
+// lags while it is ready, and a writable volume waits for it as a copy that req asks for. It has probably just failed
 // to keep up, and would drop out of a new volume in the same way.
-func WithoutLagging(v View, spec volume.Spec) (_ View, found bool) {
+func WithoutLagging(v View, req GrowRequest) (_ View, found bool) {
 	c := newCandidates(v)
 	lagging := map[volume.NodeID]bool{}
 	for vol := range v.eachVolume {
-		if vol.atRest || vol.Entry.Spec != spec || !vol.Entry.LacksSecondCopy() {
+		if vol.atRest || vol.Entry.Spec != req.Spec || !req.lacksCopies(vol.Entry) {
 			continue
 		}
 		if writable, _ := c.writability(vol); writable {

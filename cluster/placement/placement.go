@@ -97,7 +97,8 @@ type Volume struct {
 	// SinceLastWrite is the time since the newest record in it was appended, 0 when that is not
 	// known or there is none. Both are by the slowest clock of the cluster.
 	SinceCreated, SinceLastWrite time.Duration
-	MovedRecently                bool // it has moved recently, so PlanBalance moves it only off a full disk
+	DeletingFor                  time.Duration // for how long before its last write it had got nothing but deletions
+	MovedRecently                bool          // it has moved recently, so PlanBalance moves it only off a full disk
 
 	atRest bool // it is summed up in View.Resting, too
 }
@@ -129,6 +130,7 @@ type Settings struct {
 	RepairCopies int           // how many copies one node may rebuild at a time; default 4
 	NoAdopt      bool          // master.adopt is false: SeaweedFS's files are served, but not adopted
 	AdoptWait    time.Duration // how long copies of a foreign volume on other nodes are waited for; default 5 s
+	ReopenBelow  int           // a compacted volume that could go into shards takes new files only while fewer of its spec are open; 0: always
 	Grow         [4]int        // how many writable volumes of one spec to keep, for 1, 2, 3 and more copies; default 7, 6, 3, 1
 }
 
@@ -167,11 +169,21 @@ type GrowRequest struct {
 	Token uint64 `json:"token,omitempty"`
 	// TwoCopies asks for a volume with two copies in sync on ready nodes, unless the replication has only one.
 	TwoCopies bool `json:"two_copies,omitempty"`
+	// ThreeCopies, with TwoCopies, asks for a third in the same way.
+	ThreeCopies bool `json:"three_copies,omitempty"`
+}
+
+// lacksCopies reports whether e has fewer copies in sync than TwoCopies and ThreeCopies ask for.
+func (r GrowRequest) lacksCopies(e *volume.Entry) bool {
+	return r.TwoCopies && e.LacksSecondCopy() || r.ThreeCopies && e.LacksThirdCopy()
 }
 
 // minCopies returns how many copies in sync a volume needs to satisfy r.
 func (r GrowRequest) minCopies() int {
 	p := r.Spec.Placement
+	if r.ThreeCopies {
+		return max(p.MinCopies(), min(p.Copies(), 3))
+	}
 	if r.TwoCopies {
 		return max(p.MinCopies(), min(p.Copies(), 2))
 	}

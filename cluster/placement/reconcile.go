@@ -78,20 +78,26 @@ func (vol *Volume) isHealthy(h volume.Holder) bool {
 // holders are down. Its primary asks to remove them when a write waits for them (rule R9).
 func Reconcile(v View, settings Settings) []Step {
 	p := newPlanner(v, settings)
-	volumes := slices.Clone(v.Volumes)
-	slices.SortFunc(volumes, func(a, b Volume) int { return cmp.Compare(a.Entry.Volume, b.Entry.Volume) })
+	type turn struct {
+		vol           *Volume
+		hasFailedCopy bool
+		bearable      int
+	}
+	var turns []turn
+	for vol := range v.eachVolume {
+		if !vol.atRest {
+			turns = append(turns, turn{vol, slices.ContainsFunc(vol.Entry.Joining, vol.isBad), p.bearableLosses(vol)})
+		}
+	}
+	// A node builds only some copies at a time, and these go to the volumes that can bear least. Volumes whose new copy has
+	// failed come last, since their next attempt may have to wait.
+	slices.SortFunc(turns, func(a, b turn) int {
+		return cmp.Or(falseFirst(a.hasFailedCopy, b.hasFailedCopy), cmp.Compare(a.bearable, b.bearable), cmp.Compare(a.vol.Entry.Volume, b.vol.Entry.Volume))
+	})
 	var out []Step
-	// Volumes whose new copy has failed come last. Their next attempt may have to wait, and must
-	// not use up the copies that a node builds at a time.
-	for _, secondPass := range []bool{false, true} {
-		for i := range volumes {
-			vol := &volumes[i]
-			if hasFailedCopy := slices.ContainsFunc(vol.Entry.Joining, vol.isBad); hasFailedCopy != secondPass {
-				continue
-			}
-			if s, ok := p.reconcile(vol); ok {
-				out = append(out, s)
-			}
+	for _, t := range turns {
+		if s, ok := p.reconcile(t.vol); ok {
+			out = append(out, s)
 		}
 	}
 	slices.SortFunc(out, func(a, b Step) int { return cmp.Compare(a.Volume, b.Volume) })
@@ -105,6 +111,7 @@ type planner struct {
 	strays       map[volume.ID][]Stray
 	waived       []volume.NodeID
 	specHasSpace map[volume.Spec]bool // see specsWithSpace
+	open         map[volume.Spec]int  // counts the open volumes, if Settings.ReopenBelow is set
 	unreported   []volume.NodeID      // nodes that some volume names, that are not waived, and that have not reported everything
 	awaited      []volume.NodeID      // see awaitedNodes
 }
@@ -119,7 +126,10 @@ func newPlanner(v View, settings Settings) *planner {
 			p.strays[s.Report.Volume] = append(p.strays[s.Report.Volume], s)
 		}
 	}
-	p.specHasSpace = p.specsWithSpace(v)
+	p.specHasSpace, p.open = p.specsWithSpace(v), map[volume.Spec]int{}
+	if p.settings.ReopenBelow > 0 {
+		p.countOpenVolumes(v)
+	}
 	if slices.ContainsFunc(v.Volumes, func(vol Volume) bool { return !vol.atRest && vol.Entry.Unsure }) {
 		p.unreported = p.unreportedNodes(v)
 		p.awaited = p.awaitedNodes()

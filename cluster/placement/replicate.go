@@ -52,7 +52,7 @@ func ReplicationStatus(v View, settings Settings, r cluster.Replication) cluster
 	out, counts := cluster.Replicated{Work: OutstandingRepairs(named, settings)}, map[volume.Placement]int{}
 	for vol := range named.eachVolume {
 		counts[vol.Entry.Spec.Placement]++
-		if !isChangingReplication(vol.Entry) {
+		if e := vol.Entry; !isChangingReplication(e) && (e.Super == nil || e.Coding == nil || vol.isConverting() || len(e.Joining) == 0) { // else its shards are being spread
 			continue
 		}
 		out.Changing++

@@ -73,19 +73,60 @@ func (d *draft) retainShardHolder(h volume.Holder) {
 	}
 }
 
-// applyReplicationToShards handles a volume whose replication was changed. It stays in shards
-// if these survive as much as copies with the new placement would. Otherwise it is decoded
-// first.
+// applyReplicationToShards handles a volume whose replication was changed. It stays in shards if these survive as much as
+// copies with the new placement would, or can be spread over enough nodes for that. Otherwise it is decoded first.
 func (d *draft) applyReplicationToShards() {
 	if !isChangingReplication(&d.next) || d.next.Coding.Stage == volume.CodingPlain {
 		return
 	}
-	if holders, parts := d.holdersAndParts(); d.next.Coding.Stage == volume.CodingDone && d.survives(holders, parts) {
-		d.next.Before = nil
-		d.addReason("its shards survive the loss of as many hosts as copies with replication %s would", d.next.Spec.Placement)
-		return
+	if d.next.Coding.Stage == volume.CodingDone {
+		if l, _ := d.layoutOf(d.holdersAndParts()); l.resolveDuplicates(d.next.Spec.Placement) {
+			d.next.Before = nil
+			d.addReason("its shards survive the loss of as many hosts as copies with replication %s would", d.next.Spec.Placement)
+			return
+		}
+		if canSpread := d.spreadShards(); canSpread {
+			return
+		}
 	}
 	d.beginDecoding(fmt.Sprintf("its replication is being changed to %s", d.next.Spec.Placement))
+}
+
+// spreadShards adds copies that each take one shard of a holder with several, until the shards survive what the new
+// placement asks for. It reports whether the nodes allow that. It changes nothing yet while the volume lacks shards, or
+// one of the nodes is down or busy.
+func (d *draft) spreadShards() (canSpread bool) {
+	holders, parts := d.holdersAndParts()
+	l, _ := d.layoutOf(holders, parts)
+	held, length := len(l.nodes), d.vol.shardLength()
+	isUsable := func(s *candidate) bool { return d.mayHoldShards(s, &d.next) && d.fitsRebuild(s, length) }
+	mustWait := func(s *candidate) bool { return !isUsable(s) || s.joining >= d.settings.RepairCopies }
+	others := slices.DeleteFunc(slices.Clone(d.all), func(s *candidate) bool {
+		return volume.HasNode(holders, s.ID) || !isUsable(s) && (s.Ready || !s.isStaying())
+	})
+	slices.SortStableFunc(others, func(a, b *candidate) int {
+		return cmp.Or(falseFirst(mustWait(a), mustWait(b)), cmp.Compare(a.copies, b.copies))
+	})
+	for ; !l.survivesLosses(d.next.Spec.Placement, 0); others = others[1:] {
+		order := fewestShardsFirst(l.parts)
+		if len(others) == 0 || held == 0 || bits.OnesCount32(l.parts[order[len(order)-1]]) < 2 {
+			return false
+		}
+		fullest := &l.parts[order[len(order)-1]]
+		shard := *fullest & -*fullest
+		*fullest &^= shard
+		l.nodes, l.parts = append(l.nodes, others[0]), append(l.parts, shard)
+	}
+	if !d.shardsNeedNothing(d.vol) || !hasEachShardOnce(d.vol.Entry) || slices.ContainsFunc(l.nodes[held:], mustWait) {
+		return true
+	}
+	for i, s := range l.nodes[held:] {
+		d.addJoining(volume.Holder{Node: s.ID}, s, length)
+		d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: l.parts[held+i]})
+	}
+	d.next.Before = nil
+	d.addReason("its shards are spread over %d nodes, for replication %s", len(l.nodes), d.next.Spec.Placement)
+	return true
 }
 
 // exactReport returns the report on exactly copy h, or nil if there is none.
@@ -191,7 +232,7 @@ func (d *draft) dropRedundantHolder() {
 // holder, parts has the shards assigned to it, and confirmed those that it certainly has. parts is modified.
 func (d *draft) dropDuplicateShards(holders []volume.Holder, parts, confirmed []uint32) {
 	layout, indexInLayout := d.layoutOf(holders, confirmed)
-	layout.resolveDuplicates(d.next.Spec.Placement)
+	layout.resolveDuplicates(d.placementOfShards())
 	var all uint32 // the shards that any holder certainly has
 	for _, part := range confirmed {
 		all |= part
@@ -355,7 +396,7 @@ func (d *draft) addShardHolder(h volume.Holder, shards uint32) {
 		}
 	}
 	d.setParts(holders, parts)
-	d.addJoining(volume.Holder{Node: target.ID}, target)
+	d.addJoining(volume.Holder{Node: target.ID}, target, d.vol.shardLength()*int64(bits.OnesCount32(shards)))
 	d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: shards}) // for the new copy, which has no id yet
 }
 
@@ -383,7 +424,7 @@ func (d *draft) chooseNodeForShards(h volume.Holder, shards uint32) (best *candi
 			continue
 		}
 		size := shardLength * int64(bits.OnesCount32(shards))
-		if !s.hasFreeBytes(d.diskTypeOf(s, &d.next), size) || !d.survivesWith(holders, parts, s, shards) {
+		if !d.fitsRebuild(s, size) || !d.survivesWith(holders, parts, s, shards) {
 			continue
 		}
 		if s.joining >= d.settings.RepairCopies {
@@ -427,7 +468,15 @@ func (d *draft) survivesWith(holders []volume.Holder, parts []uint32, s *candida
 		l.nodes = append(l.nodes, s)
 		l.parts = append(l.parts, extra)
 	}
-	return l.resolveDuplicates(d.next.Spec.Placement)
+	return l.resolveDuplicates(d.placementOfShards())
+}
+
+// placementOfShards returns the placement whose losses the shards must survive. Until they are spread, a raised one does not count.
+func (d *draft) placementOfShards() volume.Placement {
+	if was := d.next.Before; was != nil && was.Copies() < d.next.Spec.Placement.Copies() {
+		return *was
+	}
+	return d.next.Spec.Placement
 }
 
 func (d *draft) survives(holders []volume.Holder, parts []uint32) bool {
@@ -449,7 +498,8 @@ func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 	canTake := func(i int, bit uint32) bool {
 		o := holders[i]
 		neverHadIt := (parts[i]|d.lostShards(o))&bit == 0
-		return neverHadIt && !d.partNeedsReplacement(o) && d.isLive(o) && slices.Contains(d.next.InSync, o)
+		return neverHadIt && !d.partNeedsReplacement(o) && d.isLive(o) && slices.Contains(d.next.InSync, o) &&
+			d.fitsRebuild(d.byID[o.Node], d.vol.shardLength())
 	}
 	for bit := range eachShard(shards) {
 		if placed := d.placeShard(holders, final, bit, canTake); !placed { // it adds the shard to final
@@ -457,6 +507,9 @@ func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 		}
 	}
 	for i := range holders { // each keeps its old shards too, until the new holders have built theirs
+		if added := final[i] &^ parts[i]; added != 0 {
+			d.byID[holders[i].Node].incoming += d.vol.shardLength() * int64(bits.OnesCount32(added))
+		}
 		parts[i] |= final[i]
 		if holders[i] == h && d.canDropBadCopy(h) {
 			parts[i] = 0 // so setParts removes h from the entry

@@ -43,7 +43,7 @@ type piece struct {
 }
 
 func newWorld(t *testing.T, p string, where ...string) *world {
-	w := &world{t: t, kept: map[volume.Holder]*piece{}, made: map[volume.Holder]bool{}, next: 100, code: placement.CodeSettings{IdleAfter: time.Hour, GarbageThreshold: 0.3}, idle: time.Minute}
+	w := &world{t: t, kept: map[volume.Holder]*piece{}, made: map[volume.Holder]bool{}, next: 100, code: placement.CodeSettings{IdleAfter: time.Hour, Garbage: placement.GarbageRule{Threshold: 0.3}}, idle: time.Minute}
 	for _, at := range where {
 		w.add(at)
 	}
@@ -767,7 +767,7 @@ func TestAVolumeThatCannotBeRestoredWithItsGarbageIsRewritten(t *testing.T) {
 		for _, c := range v.Volumes[0].Copies {
 			c.Report.DeletedB = garbage
 		}
-		r := placement.PlanRewrites(v, placement.Settings{}, 0.3, 0.3)
+		r := placement.PlanRewrites(v, placement.Settings{}, placement.CodeSettings{Garbage: placement.GarbageRule{Threshold: 0.3}}, 0.3)
 		return len(r) == 1 && r[0].NeedsSpace
 	}
 	w.setForm(volume.FormPlain)

@@ -60,6 +60,9 @@ func (p *planner) shardsToRebuild(vol *Volume) (copies int, bytes int64) {
 		}
 		copies++
 		bytes += vol.shardLength() * int64(bits.OnesCount32(part))
+		if r := vol.exactReport(h); r != nil {
+			bytes -= min(r.Receiving, vol.shardLength()*int64(bits.OnesCount32(part)))
+		}
 		missing &^= part // a shard counts only once
 	}
 	return copies, bytes
@@ -98,7 +101,7 @@ func (p *planner) whyShardsStuck(vol *Volume) string {
 	if d.hasChanged() {
 		return ""
 	}
-	return fmt.Sprintf("no node can take the shards %v: no further node is eligible, and the current holders would have too many shards to survive a failure; "+
+	return fmt.Sprintf("no node can take the shards %v: no further node is eligible, and the current holders lack the space, or would have too many shards to survive a failure; "+
 		"add a node, or return to whole copies with weedd code --undo %d", volume.ShardNumbers(unassigned), vol.Entry.Volume)
 }
 

@@ -264,7 +264,7 @@ func (w *world) plans(v placement.View) map[string]any {
 // surveyPlans is plans with those that need all volumes.
 func (w *world) surveyPlans(v placement.View) map[string]any {
 	out, never := w.plans(v), func(volume.ID) bool { return false }
-	code := placement.CodeSettings{GarbageThreshold: 0.3}
+	code := placement.CodeSettings{Garbage: placement.GarbageRule{Threshold: 0.3}}
 	out["PlanBalance"], out["PendingWork"] = placement.PlanBalance(v, settings), fmt.Sprint(placement.PendingWork(v, settings))
 	out["BalancePrimaries"] = fmt.Sprint(placement.BalancePrimaries(v, settings, never))
 	out["PlanConversions"], out["Conversions"] = placement.PlanConversions(v, settings, code, never), placement.Conversions(v, settings, code)
@@ -452,7 +452,10 @@ func BenchmarkAHundredHosts(b *testing.B) {
 	run("round", func() { w.round(w.cat.Volumes()[:100]) })
 	run("whole view", func() { v = w.agenda.WholeView(w.cat, w.now) })
 	run("orders", func() { w.m.EntriesFor(w.ids[0], nil, w.cat) })
-	run("compactions", func() { placement.Compactable(v, 0.1); placement.PlanRewrites(v, settings, 0.3, 1) })
+	run("compactions", func() {
+		placement.Compactable(v, 0.1)
+		placement.PlanRewrites(v, settings, placement.CodeSettings{Garbage: placement.GarbageRule{Threshold: 0.3}}, 1)
+	})
 	run("conversions", func() {
 		placement.PlanConversions(v, settings, placement.CodeSettings{}, func(volume.ID) bool { return false })
 		placement.Conversions(v, settings, placement.CodeSettings{})

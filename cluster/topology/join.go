@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -33,6 +34,7 @@ type joinedVolume struct {
 	copies []placement.Copy // nil until it is joined; never changed in place, since views share it
 	// born and lastWrite are zero if they are not known, or if no plan depends on them.
 	born, lastWrite time.Time
+	deletingFor     time.Duration // before lastWrite
 }
 
 func newJoin() join {
@@ -201,7 +203,7 @@ func (vol *joinedVolume) noteTimes() {
 	h, _, _ := e.Holder(e.Primary)
 	for _, c := range vol.copies {
 		if r := c.Report; c.Node == h.Node && r.Copy == h.Copy && r.State == volume.CopyHealthy && r.Size > emptyVolume {
-			vol.lastWrite = r.Modified
+			vol.lastWrite, vol.deletingFor = r.Modified, r.Modified.Sub(cmp.Or(r.Uploaded, r.Modified))
 		}
 	}
 }
@@ -226,7 +228,7 @@ func (m *Map) volumeLocked(cat *catalog.Catalog, joined *joinedVolume, now, slow
 		vol.SinceCreated = max(slowest.Sub(joined.born), 0)
 	}
 	if !joined.lastWrite.IsZero() {
-		vol.SinceLastWrite = max(slowest.Sub(joined.lastWrite), 0)
+		vol.SinceLastWrite, vol.DeletingFor = max(slowest.Sub(joined.lastWrite), 0), max(joined.deletingFor, 0)
 	}
 	return vol
 }

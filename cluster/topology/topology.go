@@ -71,11 +71,12 @@ type node struct {
 	reportedAt        time.Time     // last report
 	remembered        cluster.Node  // as this master saw it before its own start, see RecallAddresses
 	replacedBy        volume.NodeID // its successor, while it is down
-	receivingFull     bool          // a full report is arriving in parts
-	fullOnStream      bool          // a full report has arrived on this stream
-	expected          bool          // see ExpectForeign
-	fullInTerm        bool          // a full report has arrived in this term, on any stream
-	confirmedDecision uint64        // the last decision that it has confirmed, see volume.Report
+	replacedAt        time.Time
+	receivingFull     bool   // a full report is arriving in parts
+	fullOnStream      bool   // a full report has arrived on this stream
+	expected          bool   // see ExpectForeign
+	fullInTerm        bool   // a full report has arrived in this term, on any stream
+	confirmedDecision uint64 // the last decision that it has confirmed, see volume.Report
 	copies            map[volume.ID]*volume.CopyReport
 	named             idSet       // volumes whose entries name it
 	strays            idSet       // volumes of which it reports a stray
@@ -388,9 +389,20 @@ func (m *Map) trackAliveLocked(n *node, now time.Time) bool {
 		n.awaySince = m.started // never seen in this term
 	}
 	if !alive && !n.isReplaced() {
-		n.replacedBy = m.successorLocked(n)
+		n.replacedBy, n.replacedAt = m.successorLocked(n), now
 	}
 	return alive
+}
+
+// successorPatience is how long the rebuild of a replaced disk waits for the new one to start.
+const successorPatience = 10 * time.Second
+
+// awaitsSuccessorLocked reports whether the node of a new disk is about to take the copies of n. Without that wait they
+// would all be rebuilt on the other disks, and moved again later.
+func (m *Map) awaitsSuccessorLocked(n *node, now time.Time) bool {
+	next := m.nodes[n.replacedBy]
+	isStarting := next == nil || next.info.OnDisk && !(next.hasReported() && next.info.Ready)
+	return isStarting && now.Sub(n.replacedAt) < successorPatience
 }
 
 // trackFullDisks returns for how long n has had a full disk. The time begins anew when n comes back,
@@ -414,7 +426,7 @@ func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
 	p := placement.Node{Node: n.info.Volume(), Alive: m.trackAliveLocked(n, now), Disks: n.disks}
 	if !p.Alive {
 		p.AwayFor = max(now.Sub(n.awaySince), 1) // 0 would say that it is there
-		p.Lost = n.lost || n.isReplaced()
+		p.Lost = n.lost || n.isReplaced() && !m.awaitsSuccessorLocked(n, now)
 		p.Replaced = n.isReplaced()
 	}
 	p.FullFor = n.trackFullDisks(p.Alive, now)

@@ -37,9 +37,10 @@ type Config struct {
 	// NoFile says that the daemon has its configuration from its command line, so that other commands cannot read it.
 	NoFile bool `mapstructure:"-"`
 
-	Disks      []string `mapstructure:"disks"`       // mount points that each get a node; see DiskPaths
-	DisksTrial bool     `mapstructure:"disks_trial"` // they may share a device
-	DiskPorts  int      `mapstructure:"disk_ports"`  // the first of the ports of those nodes
+	Disks        []string `mapstructure:"disks"`         // mount points that each get a node; see DiskPaths
+	DisksTrial   bool     `mapstructure:"disks_trial"`   // they may share a device
+	DisksSurvive int      `mapstructure:"disks_survive"` // how many of them a new store can lose; 0 for as many as suit
+	DiskPorts    int      `mapstructure:"disk_ports"`    // the first of the ports of those nodes
 
 	Log      Log      `mapstructure:"log"`
 	Internal Internal `mapstructure:"internal"`
@@ -123,28 +124,30 @@ type Access struct {
 
 // Master is the master role.
 type Master struct {
-	HTTP               Listen           `mapstructure:"http"`
-	GRPC               GRPC             `mapstructure:"grpc"`
-	FloatingAddress    netip.Addr       `mapstructure:"floating_address"`    // keepalived moves it among the masters' hosts; zero for none
-	Files              bool             `mapstructure:"files"`               // the port assigns file ids, looks up volumes and takes uploads
-	Expect             int              `mapstructure:"expect"`              // masters that genesis waits for; 1 or another odd number
-	AloneAfter         time.Duration    `mapstructure:"alone_after"`         // how long a founder without other masters waits for a cluster that knows it
-	Lease              time.Duration    `mapstructure:"lease"`               // how long the masters wait for each other before they change the leader, at least
-	VolumeSizeLimit    Size             `mapstructure:"volume_size_limit"`   // a volume of this size gets no new ids
-	DefaultReplication volume.Placement `mapstructure:"default_replication"` // for requests that name none
-	ReplicationSet     bool             `mapstructure:"-"`                   // the operator has set DefaultReplication on a host with disks
-	RequireTwoCopies   bool             `mapstructure:"require_two_copies"`  // uploads are refused while a second copy has no place
-	WritableVolumes    int              `mapstructure:"writable_volumes"`    // open volumes kept ready for each kind in use
-	Collections        int              `mapstructure:"collections"`         // maximum number, of which a tenth may be created per minute; 0 for no limit
-	Adopt              bool             `mapstructure:"adopt"`               // take over volumes that SeaweedFS left in the data directories
-	RepairAfter        time.Duration    `mapstructure:"repair_after"`        // a copy missing for this long is replaced
-	RepairCopies       int              `mapstructure:"repair_copies"`       // how many copies are rebuilt on one node at a time
-	Balance            Hours            `mapstructure:"balance"`             // when volumes may be moved automatically to emptier disks
-	GarbageThreshold   Share            `mapstructure:"garbage_threshold"`   // share of garbage at which a volume is compacted; 0 is never
-	CodeAfter          time.Duration    `mapstructure:"code_after"`          // a full volume is erasure coded after this long without writes; 0 is never
-	CodeCollections    []string         `mapstructure:"code_collections"`    // whose volumes are coded; none is all, see DefaultCollection
-	CodeShards         Shards           `mapstructure:"code_shards"`         // shards per volume
-	BackupOverdue      time.Duration    `mapstructure:"backup_overdue"`      // a last good backup older than this is a problem; 0 is never
+	HTTP                Listen           `mapstructure:"http"`
+	GRPC                GRPC             `mapstructure:"grpc"`
+	FloatingAddress     netip.Addr       `mapstructure:"floating_address"`    // keepalived moves it among the masters' hosts; zero for none
+	Files               bool             `mapstructure:"files"`               // the port assigns file ids, looks up volumes and takes uploads
+	Expect              int              `mapstructure:"expect"`              // masters that genesis waits for; 1 or another odd number
+	AloneAfter          time.Duration    `mapstructure:"alone_after"`         // how long a founder without other masters waits for a cluster that knows it
+	Lease               time.Duration    `mapstructure:"lease"`               // how long the masters wait for each other before they change the leader, at least
+	VolumeSizeLimit     Size             `mapstructure:"volume_size_limit"`   // a volume of this size gets no new ids
+	DefaultReplication  volume.Placement `mapstructure:"default_replication"` // for requests that name none
+	ReplicationSet      bool             `mapstructure:"-"`                   // the operator has set DefaultReplication on a host with disks
+	RequireTwoCopies    bool             `mapstructure:"require_two_copies"`  // uploads are refused while a second copy has no place
+	WritableVolumes     int              `mapstructure:"writable_volumes"`    // open volumes kept ready for each kind in use
+	Collections         int              `mapstructure:"collections"`         // maximum number, of which a tenth may be created per minute; 0 for no limit
+	Adopt               bool             `mapstructure:"adopt"`               // take over volumes that SeaweedFS left in the data directories
+	RepairAfter         time.Duration    `mapstructure:"repair_after"`        // a copy missing for this long is replaced
+	RepairCopies        int              `mapstructure:"repair_copies"`       // how many copies are rebuilt on one node at a time
+	Balance             Hours            `mapstructure:"balance"`             // when volumes may be moved automatically to emptier disks
+	GarbageThreshold    Share            `mapstructure:"garbage_threshold"`   // share of garbage at which a volume is compacted; 0 is never
+	GarbageThresholdSet bool             `mapstructure:"-"`                   // see HasGarbageThreshold
+	CodeAfter           time.Duration    `mapstructure:"code_after"`          // a full volume is erasure coded after this long without writes; 0 is never
+	CodeCollections     []string         `mapstructure:"code_collections"`    // whose volumes are coded; none is all, see DefaultCollection
+	CodeShards          Shards           `mapstructure:"code_shards"`         // shards per volume
+	CodeShardsSet       bool             `mapstructure:"-"`                   // the operator has set CodeShards on a host with disks
+	BackupOverdue       time.Duration    `mapstructure:"backup_overdue"`      // a last good backup older than this is a problem; 0 is never
 }
 
 // Volume is the volume role.
@@ -160,6 +163,35 @@ type Volume struct {
 	Scrub      time.Duration `mapstructure:"scrub"`       // how often every volume is verified; 0 is only on request
 	RepairRate Size          `mapstructure:"repair_rate"` // bytes a second sent to copies that catch up; 0 for no limit
 	Disks      []Disk        `mapstructure:"disks"`       // if the file names none, Load adds one below Data
+
+	ScrubSet, RepairRateSet bool `mapstructure:"-"` // see HasScrub and HasRepairRate
+}
+
+// The defaults of three keys that weedd adapts to the disks, unless the operator has set them.
+const (
+	defaultGarbageThreshold = 0.3
+	defaultScrub            = 7 * 24 * time.Hour
+	defaultRepairRate       = 64 * MiB
+)
+
+// HasGarbageThreshold reports whether the operator has set that key.
+func (m Master) HasGarbageThreshold() bool {
+	return m.GarbageThresholdSet || m.GarbageThreshold != defaultGarbageThreshold
+}
+
+// HasScrub reports whether the operator has set that key.
+func (v Volume) HasScrub() bool { return v.ScrubSet || v.Scrub != defaultScrub }
+
+// HasRepairRate reports whether the operator has set that key.
+func (v Volume) HasRepairRate() bool { return v.RepairRateSet || v.RepairRate != defaultRepairRate }
+
+// ScrubPeriod returns how often a disk of that size is scrubbed. By default a large one is read at 8 MB/s on average.
+func (v Volume) ScrubPeriod(diskSize uint64) time.Duration {
+	const day, bytesADay, longest = 24 * time.Hour, 8e6 * 24 * 3600, 30
+	if v.HasScrub() {
+		return v.Scrub
+	}
+	return max(time.Duration(min(diskSize/bytesADay, longest))*day, defaultScrub)
 }
 
 // Disk is a directory for volumes.
@@ -213,14 +245,14 @@ func Default() Config {
 			WritableVolumes: 6, Collections: 20_000, Adopt: true,
 			RepairAfter: 10 * time.Minute, RepairCopies: 4,
 
-			GarbageThreshold: 0.3,
+			GarbageThreshold: defaultGarbageThreshold,
 		},
 		Volume: Volume{
 			HTTP:     Listen{Port: DefaultVolumePort},
 			ReadMode: "proxy",
 			Sync:     "group",
 			Images:   Memory{Percent: 10},
-			Scrub:    7 * 24 * time.Hour, RepairRate: 64 * MiB,
+			Scrub:    defaultScrub, RepairRate: defaultRepairRate,
 		},
 		Limits: Limits{
 			FileSize:     256 * MiB,

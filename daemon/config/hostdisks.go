@@ -16,7 +16,7 @@ import (
 
 // The limits of the key disks.
 const (
-	MinDisks     = 3 // one for each master
+	MinDisks     = 3
 	MaxDisks     = 32
 	PortsPerDisk = 4
 )
@@ -102,9 +102,36 @@ func (in *input) completeDisks(cfg *Config) {
 	if _, given := in.origins["master.code_after"]; !given {
 		cfg.Master.CodeAfter = time.Hour
 	}
-	if _, given := in.origins["master.code_shards"]; !given { // 10+4 does not fit on the three disks that may be left
+	_, cfg.Master.CodeShardsSet = in.origins["master.code_shards"]
+	if !cfg.Master.CodeShardsSet { // 10+4 does not fit on the three disks that may be left
 		cfg.Master.CodeShards = Shards{Data: 4, Parity: 2}
 	}
+}
+
+// CheckSurvivesTwo returns an error unless a store on so many disks can survive the loss of any two, with the keys that are set.
+func (c Config) CheckSurvivesTwo(disks int) error {
+	m := c.Master
+	all := m.CodeShards.Data + m.CodeShards.Parity
+	switch {
+	case disks < cluster.DisksToSurviveTwo:
+		return fmt.Errorf("surviving the loss of two disks takes %d, and there are %d", cluster.DisksToSurviveTwo, disks)
+	case m.ReplicationSet && m.DefaultReplication.Copies() < 3:
+		return fmt.Errorf("master.default_replication is %s, and surviving the loss of two disks takes three copies; remove the key", m.DefaultReplication)
+	case m.CodeShardsSet && 2*(all/disks)+min(all%disks, 2) > m.CodeShards.Parity:
+		return fmt.Errorf("master.code_shards is %d+%d, which on %d disks does not survive the loss of two; remove the key", m.CodeShards.Data, m.CodeShards.Parity, disks)
+	}
+	return nil
+}
+
+// SurvivingTwo returns m with the defaults of a store that survives the loss of any two disks.
+func (m Master) SurvivingTwo() Master {
+	if !m.ReplicationSet {
+		m.DefaultReplication = cluster.ThreeDisks
+	}
+	if !m.CodeShardsSet {
+		m.CodeShards = Shards{Data: 6, Parity: 2, Narrows: true}
+	}
+	return m
 }
 
 // nothingElseOn refuses keys, certificates and the audit log on a disk. All nodes need them whichever disk is dead, and

@@ -72,6 +72,8 @@ var keys = []key{
 		doc: "Mount points of three or more disks, for a store on one host that survives the loss of any one. A path\nmay have a range, as in disk{1...4}, or end with a star. Everything is then kept on these disks, and\nnothing in data. The defaults become default_replication = \"001\", require_two_copies = true,\ncode_after = \"1h\" and code_shards = \"4+2\". After the first start, only \"weedd disk\" takes another\ndisk into use."},
 	{name: "disks_trial", field: func(c *Config) any { return &c.DisksTrial },
 		doc: "Allow disks that are only directories on one device. Such a store survives no dead disk."},
+	{name: "disks_survive", max: 2, field: func(c *Config) any { return &c.DisksSurvive },
+		doc: "How many disks a new store can lose at once: 1, or 2 with six or more disks. 0 means 2 if the disks,\ndefault_replication and code_shards allow it. With 2, the defaults are three copies, and 6+2 shards,\nor fewer on fewer than eight disks. After the first start, only \"weedd disk survive\" changes it."},
 	{name: "disk_ports", max: maxPort, field: func(c *Config) any { return &c.DiskPorts },
 		doc: "With disks, the first of 132 ports on address, which take the place of internal.port and gossip.port.\nEach disk uses four. Clients need none of them."},
 
@@ -163,7 +165,7 @@ var keys = []key{
 	{name: "master.balance", live: true, field: func(c *Config) any { return &c.Master.Balance },
 		doc: "Move volumes automatically until all disks are equally full: \"on\", \"off\", or a daily window such\nas \"22:00-06:00\" in the leader's local time. At any hour, \"weedd balance\" still works, and volumes\nstill move off a nearly full disk. Use the same value on every master."},
 	{name: "master.garbage_threshold", field: func(c *Config) any { return &c.Master.GarbageThreshold },
-		doc: "A volume is compacted when overwritten and deleted files make up this fraction of its size. 0\nmeans never. Use the same value on every master."},
+		doc: "A volume is compacted when overwritten and deleted files make up this fraction of its size. 0\nmeans never. Unless you set this key, large volumes wait for up to 0.9 while the disks have room\nto spare. Use the same value on every master."},
 
 	{name: "master.code_after", live: true, max: int64(10 * 365 * 24 * time.Hour), sample: `"30d"`, field: func(c *Config) any { return &c.Master.CodeAfter },
 		doc: "A full volume that has had no writes for this long is erasure-coded into shards on three or more\nhosts. The shards take at most 1.5 times the volume's size, instead of two or three full copies,\nand survive the loss of as many hosts as the copies did. The default, \"0s\", means never; \"weedd\ncode\" does it on demand. Use the same value on every master."},
@@ -192,9 +194,9 @@ var keys = []key{
 	{name: "volume.images", max: int64(TiB), field: func(c *Config) any { return &c.Volume.Images },
 		doc: "Total memory for resizing images on reads (?width=200), as a size or a percentage of the available\nmemory. An image that needs more than this is served unchanged; 12 megapixels need 40 to 140 MiB.\nA cache of results takes a quarter of this amount in addition. \"0B\" disables resizing."},
 	{name: "volume.scrub", max: int64(365 * 24 * time.Hour), field: func(c *Config) any { return &c.Volume.Scrub },
-		doc: "How often every volume is read in full and checked. Damaged data is repaired from another copy.\n\"0s\" means only on request."},
+		doc: "How often every volume is read in full and checked. Damaged data is repaired from another copy.\n\"0s\" means only on request. Unless you set this key, a disk of more than 5 TB gets longer, up to\n30 days at 21 TB."},
 	{name: "volume.repair_rate", live: true, max: int64(TiB), field: func(c *Config) any { return &c.Volume.RepairRate },
-		doc: "The maximum bytes per second that this node sends to backups, and to copies that are being rebuilt\nor are catching up, or takes from a restore. The limit keeps these transfers from slowing down\nclients. \"0B\" means no limit."},
+		doc: "The maximum bytes per second that this node sends to backups, and to copies that are being rebuilt\nor are catching up, or takes from a restore. The limit keeps these transfers from slowing down\nclients. \"0B\" means no limit. Unless you set this key, lost copies and shards are rebuilt without\na limit while clients are idle."},
 	{name: disksKey, sample: "", field: func(c *Config) any { return &c.Volume.Disks },
 		doc: "Directories for volumes, one table each. If there are none, volumes go to \"volumes\" in the data\ndirectory. type is hdd, ssd or a name of your choice. max is the maximum number of volumes, or 0\nfor as many as fit. index is the directory where SeaweedFS kept the indexes of the volumes in path\n(-dir.idx); weedd uses them to read those volumes."},
 
@@ -312,6 +314,7 @@ func Live(old, new Config) Config {
 			reflect.ValueOf(k.field(&old)).Elem().Set(reflect.ValueOf(k.field(&new)).Elem())
 		}
 	}
+	old.Volume.RepairRateSet = new.Volume.RepairRateSet
 	return old
 }
 

@@ -249,6 +249,9 @@ func (in *input) complete(cfg *Config) {
 	in.completeS3(cfg)
 	in.completeDisks(cfg)
 	_, cfg.Access.S3OnlySet = in.origins["access.s3_only"]
+	_, cfg.Master.GarbageThresholdSet = in.origins["master.garbage_threshold"]
+	_, cfg.Volume.ScrubSet = in.origins["volume.scrub"]
+	_, cfg.Volume.RepairRateSet = in.origins["volume.repair_rate"]
 	in.findCredentials(cfg)
 	in.completeDeclaration(cfg)
 	local, err := in.Interfaces()

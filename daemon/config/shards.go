@@ -13,7 +13,10 @@ const DefaultCollection = "(default)"
 
 // Shards says how many shards a volume is split into. Any Data of them are enough to
 // restore it. The zero value lets the masters choose. As text it is "auto", or "10+4".
-type Shards struct{ Data, Parity int }
+type Shards struct {
+	Data, Parity int
+	Narrows      bool // there are fewer data shards while disks lack; no text sets it
+}
 
 func (s Shards) String() string {
 	if s == (Shards{}) {
@@ -40,5 +43,5 @@ func parseShards(s string) (Shards, error) {
 	if data == 0 || parity == 0 || data+parity > maxShards {
 		return Shards{}, fmt.Errorf("is out of range; both numbers must be at least 1, and their sum at most %d", maxShards)
 	}
-	return Shards{data, parity}, nil
+	return Shards{Data: data, Parity: parity}, nil
 }

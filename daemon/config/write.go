@@ -34,6 +34,12 @@ func (l Loaded) Write(w io.Writer) error {
 	return err
 }
 
+// adapts reports whether k is not set, and weedd adapts its default to the disks.
+func (c Config) adapts(k key) bool {
+	return k.name == "master.garbage_threshold" && !c.Master.HasGarbageThreshold() ||
+		k.name == "volume.scrub" && !c.Volume.HasScrub() || k.name == "volume.repair_rate" && !c.Volume.HasRepairRate()
+}
+
 // writeKey prints the line of one key, or a table for each disk.
 func (l Loaded) writeKey(b *bytes.Buffer, k key) {
 	if k.name == "access.s3_only" && !l.Access.S3Only && !l.Access.S3OnlySet { // false is not the same as unset
@@ -46,6 +52,9 @@ func (l Loaded) writeKey(b *bytes.Buffer, k key) {
 	remark := ""
 	if from, ok := l.origins[k.name]; ok {
 		remark = "  # " + from
+	}
+	if l.adapts(k) { // a line would fix the value
+		b.WriteString("#")
 	}
 	disks, ok := k.value(l.Config).([]Disk)
 	if !ok {

@@ -17,6 +17,9 @@ func CheckNewStore(host config.Config, sights []Sight) (causes []string) {
 	if len(sights) < config.MinDisks {
 		causes = append(causes, fmt.Sprintf("the key disks matches %s, and a store needs %d", volume.Count(len(sights), "path"), config.MinDisks))
 	}
+	if err := host.CheckSurvivesTwo(len(sights)); err != nil && host.DisksSurvive == 2 {
+		causes = append(causes, "disks_survive is 2, but "+err.Error())
+	}
 	if len(host.Gossip.Join) > 0 {
 		causes = append(causes, "gossip.join is set, and a host with disks begins a cluster of its own; to join one, list the disks under [[volume.disks]] instead")
 	}
@@ -85,16 +88,16 @@ func (c Change) Plan(host cluster.HostDisks, sights []Sight) (p Plan, err error)
 		return p, errors.New("no disk with data of the store is in use, so nothing could be rebuilt; bring one back; " + cluster.HowToBeginAnew)
 	case c.Kind == Add && len(members) >= config.MaxDisks:
 		return p, fmt.Errorf("the host has %d disks, and can have no more", len(members))
-	case c.Kind == Remove && len(members) <= config.MinDisks:
-		return p, fmt.Errorf("a store needs %d disks; replace %s, or add another disk first", config.MinDisks, p.Old.Path)
+	case c.Kind == Remove && len(members) <= host.Fewest():
+		return p, ErrTooFew(host, p.Old)
 	case c.Kind == Replace && !p.Old.IsFaulty():
 		return p, fmt.Errorf("%s works; to exchange it, run `weedd disk add %s`, and then `weedd disk remove %s`", p.Old.Path, volume.ShellQuote(c.New), volume.ShellQuote(p.Old.Path))
 	case len(others) > 0 && !c.Force && c.Kind == Add:
 		return p, fmt.Errorf("%s is %s; to put the new disk in its place, run `weedd disk replace %s`; to add it all the same, give --force", others[0].Path, others[0].State, volume.ShellQuote(c.New))
 	case c.Kind == Remove && p.Old.Master && !p.Old.IsFaulty() && slices.ContainsFunc(others, func(d cluster.HostDisk) bool { return d.Master }):
 		return p, fmt.Errorf("the store would stop without %s, because another disk with the metadata is out of use; replace or remove that one first", p.Old.Path)
-	case len(others) > 0 && !c.Force:
-		return p, fmt.Errorf("%s is %s too, and what only these two have would be lost; bring one of them back, or give --force", others[0].Path, others[0].State)
+	case len(others) >= host.Losses() && !c.Force:
+		return p, fmt.Errorf("%s is %s too, and what only the disks that are out of use have would be lost; bring one of them back, or give --force", others[0].Path, others[0].State)
 	case c.Kind == Remove && p.Old.Master:
 		i := slices.IndexFunc(members, func(d cluster.HostDisk) bool { return !d.Master && !d.IsFaulty() })
 		if i < 0 {
@@ -103,6 +106,11 @@ func (c Change) Plan(host cluster.HostDisks, sights []Sight) (p Plan, err error)
 		p.Heir = members[i].Node
 	}
 	return p, nil
+}
+
+// ErrTooFew refuses the removal of a disk that the host cannot do without.
+func ErrTooFew(host cluster.HostDisks, old cluster.HostDisk) error {
+	return fmt.Errorf("the store needs %d disks; replace %s, or add another disk first", host.Fewest(), old.Path)
 }
 
 // findBlank returns the new disk, if it may join those that work.

@@ -19,7 +19,7 @@ func NodeDir(path string) string { return filepath.Join(path, datadir.DiskNodeDi
 
 const (
 	labelFile   = "label"
-	labelFormat = 1
+	labelFormat = 2 // is written only for a roster that SurvivesTwo, so that 0.5.0 refuses those disks and no others
 )
 
 // A label is the JSON in a label's file. It follows a line with its checksum.
@@ -46,7 +46,11 @@ func Claim(files vfs.FS, path string) error {
 
 // WriteLabel puts the roster on the disk at path.
 func WriteLabel(files vfs.FS, path string, r *Roster) error {
-	body, err := json.MarshalIndent(label{labelFormat, *r}, "", "  ")
+	l := label{1, *r}
+	if r.SurvivesTwo {
+		l.Format = labelFormat
+	}
+	body, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,10 @@ func (r *Roster) NodeConfig(host config.Config, m Member) config.Config {
 	for _, other := range r.Disks {
 		cfg.Gossip.Join = append(cfg.Gossip.Join, net.JoinHostPort(host.Address, strconv.Itoa(port(other, gossipPort))))
 	}
-	cfg.Master.Expect, cfg.Master.AloneAfter = founders, 0
+	if r.SurvivesTwo {
+		cfg.Master = cfg.Master.SurvivingTwo()
+	}
+	cfg.Master.Expect, cfg.Master.AloneAfter = r.founders(), 0
 	if r.OldNode != "" { // a master that expects no others, and joins some, never founds a cluster
 		cfg.Master.Expect, cfg.Gossip.Join = 1, append(cfg.Gossip.Join, host.GossipAddr())
 	}

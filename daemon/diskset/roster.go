@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/volume"
 )
@@ -24,6 +25,8 @@ type Roster struct {
 	Stamp int `json:"stamp,omitempty"`
 	// Undoable has the masters whose disks were replaced since a master has last led; see undo.go.
 	Undoable []Member `json:"undoable,omitempty"`
+	// SurvivesTwo says that the store is set up to survive the loss of any two disks.
+	SurvivesTwo bool `json:"survives_two,omitempty"`
 	// MinIOCORS says that the store has begun with config.S3.MinIOCORS.
 	MinIOCORS bool `json:"minio_cors,omitempty"`
 
@@ -44,17 +47,33 @@ type Member struct {
 	GivenUp  int           `json:"given_up,omitempty"` // the generation with which a recovery has last given up its master
 }
 
-// founders is how many disks of a new store have a master.
-const founders = config.MinDisks
-
-// NewRoster returns the roster of a new store on disks that were claimed.
+// NewRoster returns the roster of a new store on disks that were claimed. It survives the loss of one.
 func NewRoster(disks []Sight) *Roster {
 	r := &Roster{Set: strings.ToLower(rand.Text()[:12])}
-	for i, s := range disks {
+	for _, s := range disks {
 		r = r.With(s)
-		r.Disks[i].Master = i < founders
 	}
+	r.appointFounders()
 	return r
+}
+
+// NewRosterFor is NewRoster for a store that survives as many losses as the host's configuration and the disks allow.
+func NewRosterFor(host config.Config, disks []Sight) *Roster {
+	r := NewRoster(disks)
+	r.SurvivesTwo, r.MinIOCORS = host.DisksSurvive != 1 && host.CheckSurvivesTwo(len(disks)) == nil, host.S3.MinIOCORS
+	r.appointFounders()
+	return r
+}
+
+func (r *Roster) appointFounders() {
+	for i := range r.Disks {
+		r.Disks[i].Master = i < r.founders()
+	}
+}
+
+// founders returns how many disks of a new store have a master.
+func (r *Roster) founders() int {
+	return cluster.HostDisks{SurvivesTwo: r.SurvivesTwo}.MetadataCopies()
 }
 
 // With adds a disk that was claimed.

@@ -24,6 +24,7 @@ const (
 	ForgetOldNode StepKind = "forget-old-node"
 	StartMaster   StepKind = "start-master"
 	StopMaster    StepKind = "stop-master"
+	SurviveTwo    StepKind = "survive-two"
 )
 
 // Apply returns the roster after the step.
@@ -32,6 +33,8 @@ func (s Step) Apply(r *Roster) (*Roster, error) {
 	switch i := r.index(s.Node); {
 	case s.Kind == LabelDisks: // there is a roster already
 		return r, nil
+	case s.Kind == SurviveTwo:
+		next.SurvivesTwo = true
 	case s.Kind == StopOldNode:
 		next.IsOldNodeStopped = true
 	case s.Kind == ForgetOldNode:

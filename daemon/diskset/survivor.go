@@ -74,6 +74,8 @@ func FindSurvivor(files vfs.FS, host config.Config, chosen string) (s Survivor, 
 	switch {
 	case len(left) == 1:
 		return s, nil
+	case len(left) > 1 && len(left) <= roster.founders()/2:
+		return s, fmt.Errorf("%s each have a master; name one with --disk, and the command says if the other has newer metadata", strings.Join(left, " and "))
 	case len(left) > 1:
 		return s, fmt.Errorf("%s each have a master, which is a majority unless their files are damaged; if they are, name the best one with --disk", strings.Join(left, " and "))
 	case chosen != "" && roster == nil:

@@ -81,7 +81,7 @@ func diskQuorumProblems(v cluster.View) []cluster.ViewProblem {
 
 // blankDiskProblems is diskQuorumProblems for a master without raft state, which knows no votes.
 func blankDiskProblems(v cluster.View) []cluster.ViewProblem {
-	return v.Disks.ProblemsWithoutLeader(v.Disks.MastersWithState(), cluster.MetadataCopies)
+	return v.Disks.ProblemsWithoutLeader(v.Disks.MastersWithState(), v.Disks.MetadataCopies())
 }
 
 // damagedDiskProblems is blankDiskProblems for a master whose state is damaged. It never advises a takeover, since a recovery may still read that state.

@@ -51,6 +51,7 @@ import (
 	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
+	"weedd/volume/base/progress"
 	"weedd/volume/base/vfs"
 )
 
@@ -67,6 +68,8 @@ type Options struct {
 
 	HostDisks  func() cluster.HostDisks // nil unless the node is that of a disk
 	DiskStalls func() bool              // see consensus.Options
+	LastBeat   func() time.Time         // likewise
+	OwnDisks   *progress.Yardstick      // likewise
 
 	Fail         func(error)           // stops the node
 	SetClusterID func(id string) error // records the node's cluster
@@ -161,7 +164,7 @@ func (m *Role) openRaft() (err error) {
 			return m.opts.Dialer.Dial(ctx, internalnet.ProtoRaft, addr, "")
 		},
 		Resolve: m.addressOf, NodeID: m.nodeOf, ClusterID: m.clusterID, Version: m.versionOf, Stopped: m.stoppedAsPlanned, Heartbeat: m.opts.Config.Master.Lease,
-		Replaces: m.replaces, DiskStalls: m.opts.DiskStalls,
+		Replaces: m.replaces, DiskStalls: m.opts.DiskStalls, LastBeat: m.opts.LastBeat, OwnDisks: m.opts.OwnDisks,
 		OnStuck: func(err error) {
 			marked := make(chan struct{})
 			go func() { defer close(marked); m.dir.MarkStuck() }()
@@ -221,14 +224,14 @@ func (m *Role) Start(s Services) http.Handler {
 	m.leader = leader.New(leader.Options{
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Successor: m.successor, Logger: m.opts.Log,
-		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication, AdmitsAnyNode: cfg.AdmitsAnyNode(),
-		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, Disks: m.viewDisks, DataToName: m.dataToName(), IsVacant: s.IsVacant,
+		GarbageThreshold: float64(cfg.Master.GarbageThreshold), GarbageMayWait: !cfg.Master.HasGarbageThreshold(), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication, AdmitsAnyNode: cfg.AdmitsAnyNode(),
+		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, Disks: m.viewDisks, DataToName: m.dataToName(), IsVacant: s.IsVacant, OwnDisks: m.opts.OwnDisks,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: [4]int{writable, writable, writable, writable}, NoAdopt: !cfg.Master.Adopt},
 	})
 	m.master = master.New(master.Options{
 		Log: m.data, Gossip: m.mesh, Leader: takeoverLeader{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
-		Decisions: decisions{m}, Now: m.clock.Now, OnLoneWrite: s.OnLoneWrite, AddToTally: s.Client.AddToTally, DiskHangs: m.diskHangs,
+		Decisions: decisions{m}, Now: m.clock.Now, OnLoneWrite: s.OnLoneWrite, AddToTally: s.Client.AddToTally, DiskHangs: m.diskHangs, OwnDisks: m.opts.OwnDisks,
 	})
 	m.master.RequireTwoCopies(cfg.Master.RequireTwoCopies)
 	m.ring = m.newRing()
@@ -347,7 +350,7 @@ func (m *Role) Reload(cfg config.Config) {
 // codeSettings says which volumes are erasure coded automatically.
 func (m *Role) codeSettings() placement.CodeSettings {
 	cfg := m.live.Load()
-	s := placement.CodeSettings{IdleAfter: cfg.CodeAfter, Data: cfg.CodeShards.Data, Parity: cfg.CodeShards.Parity}
+	s := placement.CodeSettings{IdleAfter: cfg.CodeAfter, Data: cfg.CodeShards.Data, Parity: cfg.CodeShards.Parity, Narrows: cfg.CodeShards.Narrows}
 	for _, name := range cfg.CodeCollections {
 		if name == config.DefaultCollection {
 			name = ""

@@ -60,6 +60,9 @@ func (s *supervisor) takeStep(ctx context.Context, step diskset.Step, isDryRun b
 	s.mu.Unlock()
 	if roster != nil {
 		next, err := step.Apply(roster)
+		if step.Kind == diskset.SurviveTwo {
+			err = cfg.CheckSurvivesTwo(len(roster.Disks))
+		}
 		if err != nil || isDryRun {
 			return err
 		}

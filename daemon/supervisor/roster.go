@@ -62,9 +62,7 @@ func (s *supervisor) open(ctx context.Context) error {
 		return &NoStoreError{strings.Split(err.Error(), "\n")}
 	}
 	s.log.Info("the disks are blank, so a new store begins on them", "disks", len(sights))
-	roster = diskset.NewRoster(sights)
-	roster.MinIOCORS = cfg.S3.MinIOCORS
-	return s.publish(ctx, roster)
+	return s.publish(ctx, diskset.NewRosterFor(cfg, sights))
 }
 
 // claim gives blank disks their ids, and returns them with those.
@@ -119,8 +117,8 @@ func (s *supervisor) publish(ctx context.Context, roster *diskset.Roster) error 
 		}
 		return isOver
 	})
-	if labelled < 2 {
-		return fmt.Errorf("the change is in effect, but may be forgotten at the next start, because fewer than two disks have recorded it: %s", strings.Join(lacks, "; "))
+	if labelled < 2 || labelled < 3 && roster.SurvivesTwo {
+		return fmt.Errorf("the change is in effect, but may be forgotten at the next start, because too few disks have recorded it: %s", strings.Join(lacks, "; "))
 	}
 	return nil
 }

@@ -247,7 +247,7 @@ func (s *supervisor) judge() {
 	if !slices.Equal(disks, s.host.Disks) {
 		s.announce(disks)
 	}
-	s.roster, s.host = roster, cluster.HostDisks{Set: roster.Set, Trial: s.cfg.DisksTrial, Disks: disks, Converting: roster.OldNode}
+	s.roster, s.host = roster, cluster.HostDisks{Set: roster.Set, Trial: s.cfg.DisksTrial, Disks: disks, SurvivesTwo: roster.SurvivesTwo, Converting: roster.OldNode}
 	for _, w := range s.workers {
 		if roster.IsFormer(w.sight()) {
 			s.host.Former = append(s.host.Former, w.report.Former...)

@@ -373,6 +373,9 @@ func (c *Cluster) Put(ctx context.Context, node volume.Node, id volume.FileID, n
 	if e.LacksSecondCopy() {
 		res.AloneIn = e.Epoch
 	}
+	if e.LacksThirdCopy() {
+		res.NoThirdIn = e.Epoch
+	}
 	return res, err
 }
 

@@ -37,7 +37,7 @@ func newDiskCommand() *cobra.Command {
 as "weedd server /data{1...4}". weedd knows its disks by their labels, wherever they are
 mounted. After the first start, it takes a blank disk only by one of these commands.`,
 	}
-	cmd.AddCommand(newDiskListCommand(), newDiskAddCommand(), newDiskReplaceCommand(), newDiskRemoveCommand(), newDiskRescueCommand(), newDiskConvertCommand(), newDiskMastersCommand())
+	cmd.AddCommand(newDiskListCommand(), newDiskAddCommand(), newDiskReplaceCommand(), newDiskRemoveCommand(), newDiskRescueCommand(), newDiskConvertCommand(), newDiskMastersCommand(), newDiskSurviveCommand())
 	return cmd
 }
 
@@ -128,11 +128,11 @@ func newDiskRemoveCommand() *cobra.Command {
 		Use:   "remove PATH",
 		Short: "Give up a disk, whether it works or not, without a replacement",
 		Long: `Move or rebuild all that the disk at PATH has on the other disks, and then give it up.
-At least three disks must stay. The command waits until that is done; if you interrupt it,
-run it again.
+At least three disks must stay; on a host that survives two, six, or one for each shard. The
+command waits until that is done; if you interrupt it, run it again.
 
-If the disk has the metadata, only two disks have that while a third copies it, at the end.
-The loss of one of them then stops S3, until it is back or you run "weedd recover".` + diskHelp,
+If the disk has the metadata, that has one copy less while another disk copies it, at the end.
+With three copies, a loss then stops S3, until the disk is back or you run "weedd recover".` + diskHelp,
 		Example: "  weedd disk remove /srv/weedd/disk2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.change.Old = absoluteIfPath(args[0])
@@ -301,8 +301,12 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	if err != nil {
 		return a, err
 	}
-	if v, err := o.summary(cmd); err == nil && !v.AwaitsReports() && !v.HasRoomWithout(a.Old.Node) {
-		const tooSmall = "the other disks seem too small for all data, and uploads fail once they are full"
+	v, err := o.summary(cmd)
+	if err == nil && v.IsOnlyDisks() && len(a.Members()) <= v.Disks.Fewest() {
+		return a, diskset.ErrTooFew(*v.Disks, a.Old)
+	}
+	if err == nil && !v.AwaitsReports() && !v.HasRoomWithout(a.Old.Node) {
+		tooSmall := shortfallText(v.ShortfallOf(a.Old.Node))
 		if !a.Old.IsFaulty() && !o.change.Force {
 			return a, errors.New(tooSmall + "; first add a disk or delete objects, or give --force")
 		}

@@ -77,8 +77,7 @@ func TestTheRemovalOfAMastersDiskWaitsForTheOtherMastersBeforeAndAfter(t *testin
 func TestAWorkingDiskWhoseDataDoesNotFitIsRemovedOnlyByForce(t *testing.T) {
 	t.Parallel()
 	v := drainedView(0)
-	v.Disks, v.Coding.Plain.Bytes = &cluster.HostDisks{}, 1<<30
-	v.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "b", URL: "host:9404"}}}
+	v.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "a", URL: "host:9404"}, Shortfall: 3 << 30}}
 	m := clitest.StartMaster(t)
 	m.Respond(200, cluster.Outcome{Drain: &v.Drains[0]})
 	m.SetViews([]cluster.View{v})
@@ -86,7 +85,7 @@ func TestAWorkingDiskWhoseDataDoesNotFitIsRemovedOnlyByForce(t *testing.T) {
 		return diskset.Answer{Old: cluster.HostDisk{Path: "/a", Node: "a", State: cluster.DiskWorking}}
 	})
 	_, _, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "/a")
-	if err == nil || !strings.Contains(err.Error(), "too small") || m.LastOperation().Drain != nil {
+	if err == nil || !strings.Contains(err.Error(), "lack 3.0 GiB") || m.LastOperation().Drain != nil {
 		t.Errorf("without --force: %v, %+v", err, m.LastOperation())
 	}
 	if _, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "--force", "/a"); err != nil || !strings.Contains(said, "drain --undo") {

@@ -61,7 +61,7 @@ be undone. If it is interrupted, even by a power cut, run it again.` + diskHelp,
 func (o *diskRequester) convert(cmd *cobra.Command, a diskset.Answer) (_ diskset.Answer, err error) {
 	old, progress := a.Converting, command.Lines(cmd.ErrOrStderr())
 	if a.Set == "" {
-		if err := o.giveUpDowngrade(cmd); err != nil {
+		if err := o.giveUpDowngrade(cmd, "a converted store cannot be downgraded, because releases before 0.5.0 do not know the key disks"); err != nil {
 			return a, err
 		}
 		for _, d := range a.Disks {
@@ -89,16 +89,15 @@ func (o *diskRequester) convert(cmd *cobra.Command, a diskset.Answer) (_ diskset
 		return a, err
 	}
 	progress.Linef("3 of 3: making the second copies")
-	if err := o.makeSecondCopies(cmd); err != nil {
+	if err := o.makeCopies(cmd, twoDisks); err != nil {
 		return a, err
 	}
 	return o.step(cmd, diskset.Step{Kind: diskset.ForgetOldNode})
 }
 
 // giveUpDowngrade says that no earlier release can run the store from now on, and has the status say so too.
-func (o *diskRequester) giveUpDowngrade(cmd *cobra.Command) error {
-	warning := errors.New("a converted store cannot be downgraded, because releases before 0.5.0 do not know the key disks")
-	if err := command.WarnOfWayBack(cmd.ErrOrStderr())(cmd.Context(), warning); err != nil {
+func (o *diskRequester) giveUpDowngrade(cmd *cobra.Command, warning string) error {
+	if err := command.WarnOfWayBack(cmd.ErrOrStderr())(cmd.Context(), errors.New(warning)); err != nil {
 		return err
 	}
 	_, err := o.request(cmd, cluster.Operation{Finalize: &cluster.Finalize{}})
@@ -108,14 +107,17 @@ func (o *diskRequester) giveUpDowngrade(cmd *cobra.Command) error {
 // twoDisks is the replication 001.
 const twoDisks volume.Placement = 1
 
-// makeSecondCopies gives every collection two copies, and waits for them.
-func (o *diskRequester) makeSecondCopies(cmd *cobra.Command) error {
+// makeCopies gives replication p to every collection that has volumes with no more copies, and waits for them.
+func (o *diskRequester) makeCopies(cmd *cobra.Command, p volume.Placement) error {
 	v, err := o.summary(cmd)
 	if err != nil {
 		return err
 	}
 	for _, g := range v.Summary.Groups {
-		r := cluster.Replication{Collection: g.Spec.Collection, Placement: new(twoDisks)}
+		if g.Spec.Placement.Copies() > p.Copies() {
+			continue
+		}
+		r := cluster.Replication{Collection: g.Spec.Collection, Placement: &p}
 		out, err := o.request(cmd, cluster.Operation{Replication: &r})
 		if err == nil {
 			err = o.awaitReplication(cmd, r, &out)

@@ -12,6 +12,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/diskset"
+	"weedd/volume"
 	"weedd/volume/base/pace"
 )
 
@@ -19,16 +20,17 @@ func newDiskMastersCommand() *cobra.Command {
 	var o diskRequester
 	cmd := &cobra.Command{
 		Use:   "masters COUNT",
-		Short: "Keep one master on this host once two other hosts have joined, or three again",
-		Long: `Set how many disks of this host have a master, and so a copy of the metadata: 1 or 3.
+		Short: "Keep one master on this host once two other hosts have joined, or all again",
+		Long: `Set how many disks of this host have a master, and so a copy of the metadata: 1, 3 or 5.
 
-A host alone needs 3. Once two other hosts have joined with masters, it needs 1, or else its
-loss would take the majority with it. If the command is interrupted, run it again.` + diskHelp,
+A host alone needs 3, or 5 if it survives two disks. Once two other hosts have joined with
+masters, it needs 1, or else its loss would take the majority with it. If the command is
+interrupted, run it again.` + diskHelp,
 		Example: "  weedd disk masters 1",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			count, ok := map[string]int{"1": 1, "3": cluster.MetadataCopies}[args[0]]
+			count, ok := map[string]int{"1": 1, "3": 3, "5": 5}[args[0]]
 			if !ok {
-				return command.UsageError("a host has 1 master or 3, not %q", args[0])
+				return command.UsageError("a host has 1 master, 3 or 5, not %q", args[0])
 			}
 			a, err := o.setMasters(cmd, count)
 			if err != nil {
@@ -55,6 +57,8 @@ func (o *diskRequester) setMasters(cmd *cobra.Command, count int) (diskset.Answe
 		return a, diskset.ErrUnconverted
 	case slices.ContainsFunc(a.Disks, cluster.HostDisk.IsFaulty):
 		return a, errors.New("a disk is out of use; weedd status says what to do first")
+	case count != 1 && count != a.MetadataCopies():
+		return a, fmt.Errorf("this host is set up to survive the loss of %s, which takes %d masters; see weedd disk survive", volume.Count(a.Losses(), "disk"), a.MetadataCopies())
 	}
 	v, err := o.awaitMasters(cmd, a.HostDisks)
 	if err != nil {

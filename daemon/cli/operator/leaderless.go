@@ -47,8 +47,8 @@ func printOwnDisks(ctx context.Context, opt statusOptions, out io.Writer) error 
 	switch {
 	case len(a.Masters) > 0:
 		v.Problems = append(v.Problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "only other hosts have masters now", Command: "weedd status --master " + volume.ShellQuote(a.Masters[0])})
-	case len(masters) == cluster.MetadataCopies:
-		v.Problems = a.ProblemsWithoutLeader(a.MastersWithState(), cluster.MetadataCopies)
+	case len(masters) == a.MetadataCopies():
+		v.Problems = a.ProblemsWithoutLeader(a.MastersWithState(), a.MetadataCopies())
 	}
 	err = command.Print(out, opt.json, v, func() string {
 		command.EscapeLines(&v)

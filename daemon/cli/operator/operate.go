@@ -132,6 +132,9 @@ why.` + adminHelp + exitCodesHelp,
 				d.Dir = args[1]
 			}
 			out, err := o.request(cmd, cluster.Operation{Drain: &d})
+			if err == nil && out.Drain != nil && out.Drain.Shortfall > 0 {
+				command.Lines(cmd.ErrOrStderr()).Linef("%s; add a disk or a volume server, or run weedd drain --undo", shortfallText(out.Drain.Shortfall))
+			}
 			if err == nil && wait && out.Drain != nil {
 				out.Drain, err = o.awaitDrain(cmd.Context(), *out.Drain, cmd.ErrOrStderr())
 			}
@@ -150,6 +153,10 @@ why.` + adminHelp + exitCodesHelp,
 	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain and allow new copies there again")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the drain is complete")
 	return cmd
+}
+
+func shortfallText(lacking int64) string {
+	return "the other disks lack " + command.FormatBytes(lacking) + " for its data, and uploads fail once they are full"
 }
 
 // drainPoll is how often awaitDrain checks.

@@ -113,6 +113,9 @@ func printSummary(b *strings.Builder, v cluster.View, isOnlyDisks bool) {
 		files += fmt.Sprintf("; %s of that is deleted data, which a compaction frees", command.FormatBytes(all.Garbage))
 	}
 	fmt.Fprintf(t, "files\t%s\n", files)
+	if v.Space.Freeable > 0 {
+		fmt.Fprintf(t, "space\t%s of the disks available, of which %s are freed when needed\n", command.FormatBytes(v.Space.Available), command.FormatBytes(v.Space.Freeable))
+	}
 	fmt.Fprintf(t, "repair\t%s\n", repair)
 	if text := codingText(v.Coding); text != "" {
 		fmt.Fprintf(t, "shards\t%s\n", text)
@@ -279,6 +282,9 @@ func rateText(w cluster.ViewWork) string {
 	}
 	if w.Seconds >= 0 {
 		text += ", about " + seconds(w.Seconds)
+	}
+	if w.Waits != "" {
+		text += "; it waits for " + w.Waits
 	}
 	return text
 }

@@ -13,6 +13,7 @@ import (
 	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 	"weedd/volume/base/membudget"
+	"weedd/volume/base/progress"
 	"weedd/volume/blobpeer"
 	"weedd/volume/needle"
 )
@@ -39,7 +40,11 @@ type Options struct {
 	Limits      Limits
 	// Keys returns the keys that this master has now. It may be nil, and so may its result.
 	Keys func() *seal.Keys
+	// HasSlowDisk reports whether this node has hard disks, and so the others presumably too. It may be nil.
+	HasSlowDisk func() bool
 }
+
+func (o *Options) hasSlowDisk() bool { return o.HasSlowDisk != nil && o.HasSlowDisk() }
 
 // Limits are the settings that can change at any time.
 type Limits struct {
@@ -50,14 +55,16 @@ type Limits struct {
 // Cluster is the Store in the volumes of a cluster. It starts nothing that outlives a call, except
 // the end of reads that it no longer needs. Safe for concurrent use.
 type Cluster struct {
-	opts       Options
-	limits     atomic.Pointer[Limits]
-	background *semaphore.Weighted // of backgroundBlobs
+	opts               Options
+	limits             atomic.Pointer[Limits]
+	background         *semaphore.Weighted // of backgroundBlobs
+	hardDiskBackground *semaphore.Weighted
+	reads              progress.Yardstick // how long copies take to begin their responses
 }
 
 // New returns a Cluster.
 func New(o Options) *Cluster {
-	c := &Cluster{opts: o, background: semaphore.NewWeighted(backgroundBlobs)}
+	c := &Cluster{opts: o, background: semaphore.NewWeighted(backgroundBlobs), hardDiskBackground: semaphore.NewWeighted(hardDiskBackgroundBlobs)}
 	c.SetLimits(o.Limits)
 	return c
 }

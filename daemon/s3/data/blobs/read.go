@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// hedgeAfter is how long a copy may take to begin its response before the next one is asked, too.
+	// hedgeAfter is how long a copy may take to begin its response before the next one is asked, too. Slow disks get longer.
 	hedgeAfter = 250 * time.Millisecond
 	// firstRound is how long a silent copy is awaited at first, if another may answer a second attempt.
 	firstRound = time.Second
@@ -43,7 +43,7 @@ var errNoHolder = errors.New("no node with a copy in sync is known")
 
 // Read implements Store.
 func (c *Cluster) Read(ctx context.Context, w io.Writer, blobs []metadata.Blob, offset, length int64) error {
-	d := download{opts: &c.opts, keys: c.keys(), hold: c.limits.Load().Hold, out: countingWriter{w: w}}
+	d := download{opts: &c.opts, keys: c.keys(), reads: &c.reads, hold: c.reads.Stretch(c.limits.Load().Hold), out: countingWriter{w: w}}
 	for _, b := range blobs { // before the first byte, after which a client could not be told why
 		if b.IsSealed() && !d.keys.Has(b.Seal.Key) {
 			return &seal.MissingKeyError{ID: b.Seal.Key}
@@ -75,6 +75,7 @@ func (c *Cluster) Read(ctx context.Context, w io.Writer, blobs []metadata.Blob, 
 type download struct {
 	opts     *Options
 	keys     *seal.Keys
+	reads    *progress.Yardstick
 	hold     time.Duration
 	out      countingWriter
 	failures map[volume.NodeID]int
@@ -112,7 +113,7 @@ func (d *download) copyRange(ctx context.Context, part blobRange) error {
 	// round is how long an attempt waits for the other copies once one has failed. It grows with each attempt.
 	for round := firstRound; ; round = pace.NextPause(round, firstRound, d.hold) {
 		before := d.out.written
-		attempt := &race{node: d.opts.Node, patience: time.Until(deadline), round: round, results: make(chan opened)}
+		attempt := &race{node: d.opts.Node, reads: d.reads, patience: time.Until(deadline), round: round, results: make(chan opened)}
 		final, err := d.copyOnce(ctx, attempt, &part)
 		n := d.out.written - before
 		part.offset += n
@@ -233,13 +234,13 @@ func (d *download) noteFailure(id volume.NodeID) {
 }
 
 // inOrder returns the holders in the order to ask them: those that have failed least first, among
-// these this node, and the others at random.
+// these this node, and the others at random. A hard disk is slower than the network, so with one this node is not preferred.
 func (d *download) inOrder(holders []volume.Node) []volume.NodeID {
 	ids := make([]volume.NodeID, len(holders))
 	for i, at := range rand.Perm(len(holders)) {
 		ids[i] = holders[at].ID
 	}
-	if i := slices.Index(ids, d.opts.Self); i > 0 {
+	if i := slices.Index(ids, d.opts.Self); i > 0 && !d.opts.hasSlowDisk() {
 		ids[0], ids[i] = ids[i], ids[0]
 	}
 	slices.SortStableFunc(ids, func(a, b volume.NodeID) int { return cmp.Compare(d.failures[a], d.failures[b]) })
@@ -249,6 +250,7 @@ func (d *download) inOrder(holders []volume.Node) []volume.NodeID {
 // race opens a range at the first copy that answers.
 type race struct {
 	node     func(volume.NodeID) blobpeer.Node
+	reads    *progress.Yardstick // is told how long the winner has taken
 	part     blobpeer.Range
 	patience time.Duration // how long it waits while no copy makes progress
 	round    time.Duration // how long it waits once a copy has failed that may answer next time
@@ -266,10 +268,11 @@ type race struct {
 
 // opened is the response of one copy.
 type opened struct {
-	node   volume.NodeID
-	stream blobpeer.Stream // nil with err
-	cancel context.CancelFunc
-	err    error
+	node    volume.NodeID
+	stream  blobpeer.Stream // nil with err
+	cancel  context.CancelFunc
+	askedAt time.Time
+	err     error
 }
 
 func (o opened) close() {
@@ -287,7 +290,8 @@ func (r *race) run(ctx context.Context, spares func() []volume.NodeID) (winner o
 	// A holder that is at work reports progress through ctx, and each report restarts the patience.
 	ctx = progress.Notify(ctx, func(time.Time) { r.progressAt.Store(int64(time.Since(began))) })
 	patienceLeft := func() time.Duration { return time.Duration(r.progressAt.Load()) + r.patience - time.Since(began) }
-	hedge := time.NewTimer(min(hedgeAfter, r.patience))
+	nextAfter := r.reads.Hedge(hedgeAfter)
+	hedge := time.NewTimer(min(nextAfter, r.patience))
 	defer hedge.Stop()
 	var roundEnds <-chan time.Time // nil until the first temporary error
 	final = len(r.holders) > 0     // until then
@@ -300,7 +304,7 @@ func (r *race) run(ctx context.Context, spares func() []volume.NodeID) (winner o
 			if left <= 0 {
 				return opened{}, final && awaited == 0, cmp.Or(err, fmt.Errorf("waited %v", r.patience))
 			}
-			hedge.Reset(min(hedgeAfter, left))
+			hedge.Reset(min(nextAfter, left))
 		case <-roundEnds:
 			return opened{}, false, err
 		case <-ctx.Done():
@@ -308,6 +312,7 @@ func (r *race) run(ctx context.Context, spares func() []volume.NodeID) (winner o
 		case o := <-r.results:
 			answered++
 			if o.err == nil {
+				r.reads.Note(o.askedAt)
 				return o, false, nil
 			}
 			if !slices.Contains(r.holders, o.node) {
@@ -322,7 +327,7 @@ func (r *race) run(ctx context.Context, spares func() []volume.NodeID) (winner o
 			}
 		}
 		// A holder that is merely slow must not make each read call all nodes at once.
-		if isDue := time.Duration(len(r.started))*hedgeAfter <= time.Since(began); isDue || awaited == 0 || len(r.started) < len(r.first) {
+		if isDue := time.Duration(len(r.started))*nextAfter <= time.Since(began); isDue || awaited == 0 || len(r.started) < len(r.first) {
 			r.startNext(ctx, spares)
 		}
 	}
@@ -355,7 +360,7 @@ func (r *race) start(ctx context.Context, id volume.NodeID) {
 	r.started = append(r.started, id)
 	r.cancels = append(r.cancels, cancel)
 	go func() {
-		o := opened{node: id, cancel: cancel}
+		o := opened{node: id, cancel: cancel, askedAt: time.Now()}
 		o.stream, o.err = r.node(id).Open(ctx, r.part)
 		select {
 		case r.results <- o:

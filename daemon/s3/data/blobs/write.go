@@ -23,9 +23,15 @@ import (
 // fullBlobSize is the size of the blobs of a long body. An upload holds one in memory while it arrives.
 const fullBlobSize = metadata.MaxBlobSize / 4
 
+// hardDiskBlobSize takes the place of fullBlobSize on hard disks. Each blob costs some seeks, which take as long as 4 MiB.
+const hardDiskBlobSize = metadata.MaxBlobSize / 2
+
 // backgroundBlobs is how many blobs a node stores while their uploads read on. So one upload keeps the
 // disks busy, and many uploads, which do that anyway, hold about one blob each.
 const backgroundBlobs = 6
+
+// hardDiskBackgroundBlobs takes its place on hard disks. Each of those needs a queue, so that its blobs share their seeks.
+const hardDiskBackgroundBlobs = 16
 
 // The most blobs of one content; a command has room for that many. Only a small limits.file_size reaches them.
 const (
@@ -41,12 +47,16 @@ func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size in
 	}
 	u := upload{master: c.opts.Master, request: req, origin: origin, id: rand.Text()[:uploadIDLength], background: c.background}
 	fileSize := c.limits.Load().FileSize
-	body := &splitter{r: r, left: size, blobSize: min(fullBlobSize, fileSize), maxPieces: maxBlobs, budget: c.opts.Uploads}
+	blobSize := int64(fullBlobSize)
+	if c.opts.hasSlowDisk() {
+		blobSize, u.background = hardDiskBlobSize, c.hardDiskBackground
+	}
+	body := &splitter{r: r, left: size, blobSize: min(blobSize, fileSize), maxPieces: maxBlobs, budget: c.opts.Uploads}
 	if !origin.SealWith.IsZero() {
 		if u.key, err = c.keys().Get(origin.SealWith); err != nil {
 			return nil, err
 		}
-		body.blobSize, body.maxPieces, body.sealed = min(fullBlobSize, seal.PlainSize(fileSize)), maxSealedBlobs, true
+		body.blobSize, body.maxPieces, body.sealed = min(blobSize, seal.PlainSize(fileSize)), maxSealedBlobs, true
 	}
 	if size > body.maxPieces*body.blobSize {
 		return nil, body.errTooManyBlobs()

@@ -43,6 +43,7 @@ import (
 	"weedd/daemon/s3/metadata/metagroup"
 	"weedd/volume"
 	"weedd/volume/base/peercall"
+	"weedd/volume/base/progress"
 )
 
 // Catalog is the masters' first raft group, as seen from this master.
@@ -92,8 +93,10 @@ type Options struct {
 	// NearlyFull replaces the measurement of the disk, for tests. May be nil.
 	NearlyFull func() bool
 
-	MastersOnHost int         // see metagroup.Options
-	DiskStalls    func() bool // see consensus.Options
+	MastersOnHost int                 // see metagroup.Options
+	DiskStalls    func() bool         // see consensus.Options
+	LastBeat      func() time.Time    // likewise
+	OwnDisks      *progress.Yardstick // likewise
 }
 
 // checkInterval is how often a leader looks for changes that nothing signals.
@@ -153,7 +156,9 @@ func (r *Role) GateVersions(s metadata.Store) metadata.Store {
 	return gate{Store: s, peers: r.peers, hold: r.holdLimit}
 }
 
-func (r *Role) holdLimit() time.Duration { return time.Duration(r.hold.Load()) }
+func (r *Role) holdLimit() time.Duration {
+	return r.opts.OwnDisks.Stretch(time.Duration(r.hold.Load()))
+}
 
 // Snapshot returns this master's own rows, once they have all that was acknowledged before the
 // call. The caller closes it.
@@ -328,7 +333,7 @@ func (r *Role) openMember(f metagroup.Founding, onDamage func()) (*metagroup.Mem
 		UsesVersion:   func(version uint8) bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= version },
 		Raft: consensus.Options{
 			Advertise: r.opts.Port.Addr().String(), Listener: r.opts.Port.ListenMetadata(), Heartbeat: r.opts.Config.Master.Lease, OnDamage: onDamage,
-			DiskStalls: r.opts.DiskStalls,
+			DiskStalls: r.opts.DiskStalls, LastBeat: r.opts.LastBeat, OwnDisks: r.opts.OwnDisks,
 			MayJournal: func() bool { cat, _ := r.opts.Catalog.Catalog(); return cat.Version() >= cluster.JournalVersion },
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 				return r.opts.Dialer.Dial(ctx, internalnet.ProtoMetadata, addr, "")

@@ -1,0 +1,105 @@
+package leader
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+const lossWouldNotFit problemType = "loss-would-not-fit"
+
+// maxReopened is how many volumes of a kind may be open before compacted ones go back into shards instead.
+const maxReopened = 12
+
+// spaceState is what the last survey has found out about garbage.
+type spaceState struct {
+	mu       sync.Mutex
+	rule     placement.GarbageRule
+	freeable map[placement.Location]int64
+}
+
+func (t *term) surveySpace(view placement.View) {
+	rule := placement.GarbageRule{Threshold: t.opt.GarbageThreshold, MayWait: t.opt.GarbageMayWait}.At(view, t.opt.Placement)
+	var freeable map[placement.Location]int64
+	if t.compactsByItself() {
+		freeable = placement.Freeable(view, rule.Threshold)
+	}
+	t.space.mu.Lock()
+	defer t.space.mu.Unlock()
+	t.space.rule, t.space.freeable = rule, freeable
+}
+
+func (s *spaceState) garbageRule() placement.GarbageRule {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.rule
+}
+
+// freeableOn returns volume.Orders.Freeable for a node.
+func (s *spaceState) freeableOn(node volume.NodeID) (byDir map[string]int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for at, n := range s.freeable {
+		if at.Node == node {
+			if byDir == nil {
+				byDir = map[string]int64{}
+			}
+			byDir[at.Dir] = n
+		}
+	}
+	return byDir
+}
+
+// sum adds up the disks of the nodes that are alive. Each file system counts once.
+func (s *spaceState) sum(nodes []cluster.ViewNode) (space cluster.ViewSpace) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	counted := map[string]bool{}
+	for _, n := range nodes {
+		for _, d := range n.Disks {
+			if !n.Alive || d.Fenced != "" && !d.Full {
+				continue
+			}
+			space.Freeable += s.freeable[placement.Location{Node: n.ID, Dir: d.Dir}]
+			if d.Device == "" || !counted[d.Device] {
+				space.Available += max(int64(d.FreeB)-int64(d.MinFreeB), 0)
+			}
+			counted[d.Device] = true
+		}
+	}
+	space.Available += space.Freeable
+	return space
+}
+
+// fillShortfalls sets ViewNode.Shortfall on a host with the key disks. observed may lack its volumes.
+func (t *term) fillShortfalls(v *cluster.View, observed placement.View, cat *catalog.Catalog, now time.Time) {
+	if !v.IsOnlyDisks() || !placement.MayLackRoom(observed.Nodes) {
+		return
+	}
+	if observed.Volumes == nil {
+		observed = t.topo.View(cat, now)
+	}
+	for i := range v.Nodes {
+		v.Nodes[i].Shortfall = placement.Shortfall(observed, v.Nodes[i].ID, "")
+	}
+}
+
+// shortfallProblems warns of the disk whose loss would fit least. While one is faulty or drained, that has the advice.
+func shortfallProblems(v *cluster.View) []cluster.ViewProblem {
+	if len(v.Nodes) == 0 || len(v.Disks.Faulty())+len(v.Drains) > 0 || v.AwaitsReports() {
+		return nil
+	}
+	worst := slices.MaxFunc(v.Nodes, func(a, b cluster.ViewNode) int { return cmp.Compare(a.Shortfall, b.Shortfall) })
+	d, isDisk := v.FindDisk(worst.ID)
+	if !isDisk || worst.Shortfall == 0 {
+		return nil
+	}
+	p := warnProblem(lossWouldNotFit, "if disk %s dies, %s of its data have no room on the others until you replace it, and uploads may stop", d.Path, cluster.Bytes(worst.Shortfall))
+	return []cluster.ViewProblem{withFirstStep(p, "add a disk with weedd disk add, or delete objects; or keep a spare disk at hand")}
+}

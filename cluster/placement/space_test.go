@@ -1,0 +1,245 @@
+package placement_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+
+// host returns disks a, b and so on of 1,000 GiB with so much free, of which 10 GiB are their reserve.
+func host(free ...uint64) (v placement.View) {
+	for i, f := range free {
+		n := coders(fmt.Sprintf("x/r/%c", 'a'+i))[0]
+		n.Disks[0] = volume.DiskReport{Dir: "/d", Max: 1000, AllB: 1000 * gib, FreeB: f * gib, MinFreeB: 10 * gib}
+		v.Nodes = append(v.Nodes, n)
+	}
+	return v
+}
+
+// store adds a full volume of 30 GiB with copies on the nodes that are the letters of holders.
+func store(v *placement.View, p volume.Placement, holders string, garbage float64) *placement.Volume {
+	id := volume.ID(len(v.Volumes) + 1)
+	e := &volume.Entry{Volume: id, Version: 1, Epoch: 1, State: volume.StateFull, Spec: volume.Spec{Placement: p}, Primary: volume.NodeID(holders[:1])}
+	vol := placement.Volume{Entry: e}
+	for i, letter := range holders {
+		h := volume.Holder{Node: volume.NodeID(letter), Copy: volume.CopyID(int(id)*100 + i)}
+		e.InSync = append(e.InSync, h)
+		vol.Copies = append(vol.Copies, placement.Copy{Node: h.Node, Report: &volume.CopyReport{Volume: id, Copy: h.Copy, State: volume.CopyHealthy,
+			Epoch: 1, Dir: "/d", Leads: i == 0, Size: 30 * gib, Committed: 30 * gib, DeletedB: int64(garbage * 30 * gib)}})
+	}
+	v.Volumes = append(v.Volumes, vol)
+	return &v.Volumes[len(v.Volumes)-1]
+}
+
+// inShards gives each of the six holders of vol one of 4+2 shards.
+func inShards(vol *placement.Volume) *placement.Volume {
+	vol.Entry.Coding = &volume.Coding{Stage: volume.CodingDone, End: 30 * gib, Data: 4, Parity: 2}
+	for i, h := range vol.Entry.InSync {
+		vol.Entry.Coding.Parts = append(vol.Entry.Coding.Parts, volume.Part{Copy: h.Copy, Shards: 1 << i})
+		vol.Copies[i].Report.Shards = volume.Shards{Here: 1 << i, Data: 4, Parity: 2, End: 30 * gib, Length: 30 * gib / 4}
+	}
+	return vol
+}
+
+func rebuilt(v placement.View, settings placement.Settings) (ids []volume.ID) {
+	for _, s := range placement.Reconcile(v, settings) {
+		if len(s.Change.Next.Joining) > 0 {
+			ids = append(ids, s.Volume)
+		}
+	}
+	return ids
+}
+
+func TestTheVolumeThatCanBearLeastIsRebuiltFirst(t *testing.T) {
+	t.Parallel()
+	v := host(500, 500, 500)
+	store(&v, 2, "ab", 0)
+	store(&v, 2, "a", 0)
+	steps := placement.Reconcile(v, placement.Settings{RepairCopies: 1})
+	if len(steps) != 1 || steps[0].Volume != 2 {
+		t.Errorf("%+v", steps)
+	}
+}
+
+func TestOnlyALastCopyMayFillADiskAndNoneTakesItsReserve(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		free    uint64 // on the one disk that lacks a copy of the three volumes
+		holders string
+		want    []volume.ID
+	}{
+		"there is room":              {500, "ab", []volume.ID{1, 2, 3}},
+		"for one beside the uploads": {110, "ab", []volume.ID{1}},
+		"for none beside them":       {75, "ab", nil},
+		"for two last copies":        {75, "a", []volume.ID{1, 2}},
+		"only in the reserve":        {39, "a", nil},
+	} {
+		v := host(500, 0, c.free)
+		for range 3 {
+			store(&v, volume.Placement(len(c.holders)), c.holders, 0)
+		}
+		if got := rebuilt(v, placement.Settings{}); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v are rebuilt, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestWhatTheLossOfADiskWouldLeaveWithoutRoom(t *testing.T) {
+	t.Parallel()
+	twice := func(p volume.Placement, holders string, free ...uint64) placement.View {
+		v := host(free...)
+		for range 2 {
+			if vol := store(&v, p, holders, 0); len(holders) == 6 {
+				inShards(vol)
+			}
+		}
+		return v
+	}
+	for name, c := range map[string]struct {
+		placement.View
+		want int64
+	}{
+		"all fits":                       {twice(1, "ab", 0, 0, 71), 0},
+		"one of two fits":                {twice(1, "ab", 0, 0, 69), 30 * gib},
+		"only the other holder has room": {twice(1, "ab", 0, 900, 0), 60 * gib},
+		"no disk could take a copy":      {twice(2, "abc", 0, 0, 0), 0},
+		"holders can take more shards":   {twice(1, "abcdef", 0, 0, 0, 0, 0, 20), 30 * gib / 4},
+		"each disk must have one shard":  {twice(2, "abcdef", 0, 0, 0, 0, 0, 0), 0},
+	} {
+		if got := placement.Shortfall(c.View, "a", ""); got != c.want || got > 0 && !placement.MayLackRoom(c.Nodes) {
+			t.Errorf("%s: %d bytes lack, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestCompactionWaitsOnlyWhileADiskCouldBeRebuilt(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		disks, volumes int    // on each of these
+		others         uint64 // GiB of other programs on each
+		isSet          bool
+		waits, isDue   float64 // shares of garbage
+	}{
+		"half full":             {6, 16, 0, false, 0.89, 0.91},
+		"a threshold is set":    {6, 16, 0, true, 0.29, 0.31},
+		"the room is shrinking": {6, 26, 0, false, 0.5, 0.85},
+		"a share is not free":   {3, 22, 0, false, 0.29, 0.31},
+		"the disks are shared":  {6, 5, 300, false, 0.29, 0.31},
+		"there is one disk":     {1, 1, 0, false, 0.29, 0.31},
+	} {
+		v := host(slices.Repeat([]uint64{1000 - 30*uint64(c.volumes) - c.others}, c.disks)...)
+		for range c.volumes {
+			store(&v, 1, "abcdef"[:c.disks], 0)
+		}
+		rule := placement.GarbageRule{Threshold: 0.3, MayWait: !c.isSet}.At(v, placement.Settings{})
+		if rule.IsDue(store(&v, 1, "a", c.waits)) || !rule.IsDue(store(&v, 1, "a", c.isDue)) {
+			t.Errorf("%s: %+v", name, rule)
+		}
+	}
+}
+
+func TestGarbageIsCompactedStraightFromWholeShards(t *testing.T) {
+	t.Parallel()
+	code := placement.CodeSettings{IdleAfter: time.Hour, CanRewrite: true, Garbage: placement.GarbageRule{Threshold: 0.3, MayWait: true}}
+	for name, c := range map[string]struct {
+		change func(*placement.View)
+		want   bool
+	}{
+		"all is well":                     {func(*placement.View) {}, true},
+		"a holder is down":                {func(v *placement.View) { v.Nodes[5] = gone(v.Nodes[5], time.Hour) }, false},
+		"another volume waits for shards": {func(v *placement.View) { store(v, 2, "abc", 0).SinceLastWrite = time.Hour }, false},
+	} {
+		v := host(500, 500, 500, 500, 500, 500)
+		inShards(store(&v, 2, "abcdef", 0.4)) // its three copies will take more than its shards
+		c.change(&v)
+		plans := placement.PlanRewrites(v, placement.Settings{}, code, 2)
+		if got := len(plans) == 1 && plans[0].HasGarbage && plans[0].Waits == ""; got != c.want {
+			t.Errorf("%s: %+v", name, plans)
+		}
+		if why, _ := placement.WhyNotConverted(v, placement.Settings{}, code, 1); why != "it is in shards" {
+			t.Errorf("%s: it is to be decoded: %q", name, why)
+		}
+		if freed := placement.Freeable(v, 0.3)[placement.Location{Node: "a", Dir: "/d"}]; (freed == 3*gib) != v.Nodes[5].Alive {
+			t.Errorf("%s: %d bytes can be freed", name, freed)
+		}
+	}
+}
+
+func TestDeletionsKeepNoVolumeOutOfShards(t *testing.T) {
+	t.Parallel()
+	for deleting, want := range map[time.Duration]int{time.Minute: 0, time.Hour: 1} {
+		v := host(500, 500, 500)
+		vol := store(&v, 1, "ab", 0.1)
+		vol.SinceLastWrite, vol.DeletingFor = time.Second, deleting
+		if steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}, never).Steps; len(steps) != want {
+			t.Errorf("after deletions for %v: %+v", deleting, steps)
+		}
+	}
+}
+
+func TestOnlySoManyCompactedVolumesOpenAgain(t *testing.T) {
+	t.Parallel()
+	v := host(500, 500)
+	for range 5 {
+		vol := store(&v, 1, "ab", 0)
+		vol.Entry.Generation = 1
+		for _, c := range vol.Copies {
+			c.Report.Generation, c.Report.Size = 1, gib
+		}
+	}
+	v.Volumes[0].Entry.State = volume.StateOpen
+	if steps := placement.Reconcile(v, placement.Settings{ReopenBelow: 3}); len(steps) != 2 {
+		t.Errorf("%+v", steps)
+	}
+}
+
+func TestShardsAreSpreadForARaisedReplication(t *testing.T) {
+	t.Parallel()
+	grown := func() *world {
+		w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c", "x/r/d")
+		w.code.Data, w.code.Parity = 4, 2
+		w.setForm(volume.FormShards)
+		w.want("done: 1 1 2 2")
+		w.add("x/r/e")
+		w.add("x/r/f")
+		return w
+	}
+	wantSpread := func(w *world) {
+		w.until(func() bool {
+			if c := w.entry().Coding; c == nil || c.Stage != volume.CodingDone {
+				w.fail("it is decoded")
+			}
+			return w.form() == "done: 1 1 1 1 1 1" && w.entry().Before == nil
+		})
+	}
+	w := grown()
+	w.replicate("002")
+	wantSpread(w)
+
+	w = grown() // it waits for a node that is down
+	*w.node("f") = gone(*w.node("f"), time.Second)
+	w.replicate("002")
+	w.want("done: 1 1 2 2")
+	w.node("f").Alive, w.node("f").Ready, w.node("f").AwayFor = true, true, 0
+	wantSpread(w)
+}
+
+func TestAHostThatSurvivesTwoTakesTheWidestShardsThatFit(t *testing.T) {
+	t.Parallel()
+	for disks, want := range map[int]int{4: 0, 5: 3, 6: 4, 7: 4, 8: 6, 12: 6} {
+		v := host(slices.Repeat([]uint64{500}, disks)...)
+		store(&v, 2, "abc", 0).SinceLastWrite = time.Hour
+		got := 0
+		for _, s := range placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour, Narrows: true}, never).Steps {
+			got = s.Change.Next.Coding.Data
+		}
+		if got != want {
+			t.Errorf("%d disks: %d data shards, want %d", disks, got, want)
+		}
+	}
+}

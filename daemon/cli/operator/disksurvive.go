@@ -1,0 +1,111 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/diskset"
+)
+
+func newDiskSurviveCommand() *cobra.Command {
+	var o diskRequester
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "survive COUNT",
+		Short: "Make a host with six or more disks survive the loss of any two",
+		Long: `Make the store survive the loss of any two disks, while it serves its clients. COUNT is 2.
+
+The command checks the room, and copies the metadata to five disks. It then gives a third
+copy to all data that is not in shards, and spreads the shards to one on each disk. The
+store never has less redundancy than before. It cannot be undone, and ends the option to
+downgrade to 0.5.0. If it is interrupted, even by a power cut, run it again.` + diskHelp,
+		Example: "  weedd disk survive 2 --dry-run\n  weedd disk survive 2",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[0] != "2" {
+				return command.UsageError("the count must be 2, not %q; a new store survives one disk with disks_survive = 1", args[0])
+			}
+			a, err := o.checkSurviveTwo(cmd)
+			switch {
+			case err != nil:
+				return fmt.Errorf("nothing was changed: %w", err)
+			case dryRun:
+				return o.printDisks(cmd, a, "nothing was changed; the store can be made to survive two disks")
+			}
+			if a, err = o.surviveTwo(cmd, a); err != nil {
+				return fmt.Errorf("the change is not finished; run `weedd disk survive 2` again: %w", err)
+			}
+			return o.printDisks(cmd, a, "the store is set up to survive the loss of any two disks; weedd status shows whether it does at the moment")
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only check whether the store can be changed")
+	return cmd
+}
+
+// checkSurviveTwo returns an error unless the disks and the configuration allow the change, and the third copies fit.
+func (o *diskRequester) checkSurviveTwo(cmd *cobra.Command) (diskset.Answer, error) {
+	a, err := o.call(cmd.Context(), diskset.Request{Step: &diskset.Step{Kind: diskset.SurviveTwo}, DryRun: true})
+	if err != nil {
+		return a, err
+	}
+	v, err := o.summary(cmd)
+	switch {
+	case err != nil:
+		return a, err
+	case a.Converting != "":
+		return a, diskset.ErrUnconverted
+	case !v.IsOnlyDisks():
+		return a, errors.New("the cluster has other hosts; see weedd replication")
+	case len(a.Faulty()) > 0:
+		return a, errors.New("a disk is out of use; weedd status says what to do first")
+	case v.AwaitsReports():
+		return a, errors.New("not all disks have reported their volumes yet; try again in a moment")
+	}
+	needed := 3*v.Coding.Plain.Bytes - v.Coding.Plain.Disk
+	if v.S3 != nil && len(v.S3.Members) > 0 {
+		needed += int64(cluster.MastersToSurvive(2)-len(v.S3.Members)) * v.S3.Members[0].Size
+	}
+	if room := (v.Space.Available - v.Space.Freeable) / 8 * 7; room < needed {
+		return a, fmt.Errorf("the further copies take %s, and the disks have room for %s; add a disk, delete objects, or run weedd s3 compact",
+			command.FormatBytes(needed), command.FormatBytes(room))
+	}
+	return a, nil
+}
+
+// surviveTwo takes the steps that are left. Each of them only adds redundancy.
+func (o *diskRequester) surviveTwo(cmd *cobra.Command, a diskset.Answer) (_ diskset.Answer, err error) {
+	progress := command.Lines(cmd.ErrOrStderr())
+	if !a.SurvivesTwo {
+		if err := o.giveUpDowngrade(cmd, "a store that survives two disks cannot be downgraded, because releases before 0.6.0 refuse its disks"); err != nil {
+			return a, err
+		}
+		if a, err = o.step(cmd, diskset.Step{Kind: diskset.SurviveTwo}); err != nil {
+			return a, err
+		}
+	}
+	progress.Linef("1 of 3: copying the metadata to five disks")
+	if a, err = o.setMasters(cmd, a.MetadataCopies()); err != nil {
+		return a, err
+	}
+	progress.Linef("2 of 3: restarting the masters one by one, for their new defaults")
+	for _, d := range a.MastersWithState() {
+		if _, err := o.call(cmd.Context(), diskset.Request{Restart: d.Path}); err != nil {
+			return a, err
+		}
+		if _, err := o.awaitMasters(cmd, a.HostDisks); err != nil {
+			return a, err
+		}
+	}
+	progress.Linef("3 of 3: making the third copies, and spreading the shards")
+	if err := o.makeCopies(cmd, cluster.ThreeDisks); err != nil {
+		return a, err
+	}
+	if isWhole, err := o.awaitRebuild(cmd); err != nil || !isWhole {
+		return a, errors.Join(err, errors.New("some volumes lack copies, and weedd status says what they need"))
+	}
+	return o.call(cmd.Context(), diskset.Request{})
+}
