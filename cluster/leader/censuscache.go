@@ -27,9 +27,9 @@ type cachedCensus struct {
 }
 
 // isCacheable reports whether the cache can serve q. It cannot serve filters or a list of all volumes. Nor is
-// it used while there are foreign volumes, which come and go with their nodes.
+// it used while there are foreign volumes, which come and go with their nodes, or while a disk is faulty, whose node may seem alive.
 func isCacheable(v *cluster.View, q cluster.ViewQuery) bool {
-	return q.Limit != cluster.NoLimit && !summary.HasFilter(q) && len(v.Foreign) == 0
+	return q.Limit != cluster.NoLimit && !summary.HasFilter(q) && len(v.Foreign) == 0 && len(v.Disks.Faulty()) == 0
 }
 
 // withSameNodes returns the last census; nil if a node has changed in a way that a census depends on.

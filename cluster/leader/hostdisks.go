@@ -86,6 +86,9 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	}
 	leading, isOnDisk := v.FindDisk(v.Leader.ID)
 	for i, p := range others {
+		if v.Disks.SurvivesTwo && len(v.Disks.Faulty()) <= v.Disks.Losses() && !isUnreadable(p) { // the replacement will lose nothing
+			others[i].First = strings.Replace(p.First, "replace --force", "replace", 1)
+		}
 		if isOnDisk && strings.HasPrefix(p.Command, "weedd recover") { // that is advised on the leader's host
 			others[i] = withCommand(p, remoteDiskHost(v), p.Command+" --disk", leading.Path)
 		}

@@ -93,7 +93,7 @@ func estimateRate(past []byteSample) (perSecond, seconds int64) {
 		return 0, 0
 	}
 	took := last.at.Sub(first.at).Seconds()
-	if took <= 0 || first.bytes == last.bytes {
+	if hasBegun := first.bytes-last.bytes > min(first.bytes/100, 1<<20); took <= 0 || !hasBegun { // a few bytes say nothing of the rate
 		return 0, cluster.UnknownSeconds
 	}
 	perSecond = max(int64(float64(first.bytes-last.bytes)/took), 1)

@@ -32,7 +32,6 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 	takingWrites := slices.DeleteFunc(disks.Members(), func(d cluster.HostDisk) bool {
 		return d.IsFaulty() || slices.ContainsFunc(v.Drains, func(drain cluster.ViewDrain) bool { return drain.Node == d.Node })
 	})
-	unknown := slices.IndexFunc(disks.Disks, func(d cluster.HostDisk) bool { return d.DeviceUnknown })
 	switch lacking := v.Summary.NotWhole; {
 	case disks.Converting != "":
 		return "no dead disk yet: the conversion is not over"
@@ -48,8 +47,8 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 		return "no further disk: those that are left can spare none"
 	case len(takingWrites) < needed:
 		return "not every dead disk: a disk is drained, so the loss of another would stop all uploads"
-	case disks.SurvivesTwo && !disks.AcceptsOneCopy && unknown < 0:
-		return survivalOfTwo(len(faulty), bearable, min(spareMasters(v, voters), len(takingWrites)-2))
+	case disks.SurvivesTwo:
+		return survivalOfTwo(disks, bearable, min(spareMasters(v, voters), len(takingWrites)-2))
 	case lacking > 0:
 		return fmt.Sprintf("no further disk yet: %s %s copies or shards", volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	case slices.ContainsFunc(v.Summary.Dirs, func(d cluster.ViewDir) bool { return isOnFaultyDisk(v, d.Node) }):
@@ -60,30 +59,41 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 		return "not every dead disk yet: a copy of the metadata is not up to date"
 	case v.S3 != nil && slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool { return m.Full }):
 		return "not every dead disk: one with the metadata is full, so the loss of another would stop all uploads"
-	case disks.AcceptsOneCopy:
-		return "not every dead disk: master.require_two_copies is off, so a write may be acknowledged with one copy"
-	case unknown >= 0:
-		return "perhaps not every dead disk: weedd cannot tell which device " + disks.Disks[unknown].Path + " is on, so it may share one with another path"
+	case doubtOf(disks) != "":
+		return doubtOf(disks)
 	case len(faulty) > 0:
 		return "any one further disk, not this host"
 	}
 	return "any one disk, not this host"
 }
 
+// doubtOf says why the loss of a disk may cost data although all copies are there; "" if it cannot.
+func doubtOf(disks *cluster.HostDisks) string {
+	if disks.AcceptsOneCopy {
+		return "not every dead disk: master.require_two_copies is off, so a write may be acknowledged with one copy"
+	}
+	if i := slices.IndexFunc(disks.Disks, func(d cluster.HostDisk) bool { return d.DeviceUnknown }); i >= 0 {
+		return "perhaps not every dead disk: weedd cannot tell which device " + disks.Disks[i].Path + " is on, so it may share one with another path"
+	}
+	return ""
+}
+
 // survivalOfTwo is for a host that is set up to survive the loss of two disks. The data can bear ofData further
 // losses, and uploads and the metadata go on after ofService.
-func survivalOfTwo(faulty, ofData, ofService int) string {
-	further := ""
+func survivalOfTwo(disks *cluster.HostDisks, ofData, ofService int) string {
+	faulty, further := len(disks.Faulty()), ""
 	if faulty > 0 {
 		further = "further "
 	}
 	switch {
-	case ofData >= 2 && ofService >= 2:
-		return "any two " + further + "disks, not this host"
 	case ofData == 0:
 		return "no further disk yet: some volumes have no copy or shard to spare"
 	case ofService <= 0:
 		return "not every further disk: all data has a copy to spare, but the metadata has none, and the loss of one more would stop the store"
+	case doubtOf(disks) != "":
+		return doubtOf(disks)
+	case ofData >= 2 && ofService >= 2:
+		return "any two " + further + "disks, not this host"
 	case faulty > 0:
 		return "any one further disk, not this host"
 	case ofData == 1:

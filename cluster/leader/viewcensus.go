@@ -30,7 +30,7 @@ func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery)
 	alive, b := aliveNodes(v.Nodes), summary.NewBuilder(q, v.Names())
 	var shown cluster.ViewVolume
 	s.bearable = math.MaxInt
-	works := func(h volume.Holder) bool { return alive[h.Node] }
+	works := func(h volume.Holder) bool { return alive[h.Node] && !isOnFaultyDisk(v, h.Node) }
 	for i := range observed.Volumes {
 		vol := &observed.Volumes[i]
 		alive.fill(&shown, vol)

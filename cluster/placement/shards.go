@@ -94,13 +94,18 @@ func (d *draft) applyReplicationToShards() {
 
 // spreadShards adds copies that each take one shard of a holder with several, until the shards survive what the new
 // placement asks for. It reports whether the nodes allow that. It changes nothing yet while the volume lacks shards, or
-// one of the nodes is down or busy.
+// one of the nodes is down, is busy, or has yet to drop an old copy.
 func (d *draft) spreadShards() (canSpread bool) {
 	holders, parts := d.holdersAndParts()
 	l, _ := d.layoutOf(holders, parts)
 	held, length := len(l.nodes), d.vol.shardLength()
 	isUsable := func(s *candidate) bool { return d.mayHoldShards(s, &d.next) && d.fitsRebuild(s, length) }
-	mustWait := func(s *candidate) bool { return !isUsable(s) || s.joining >= d.settings.RepairCopies }
+	mustWait := func(s *candidate) bool {
+		awaitsDrop := func(o Stray) bool {
+			return o.Node == s.ID && !o.Report.IsForeign() && o.Report.State == volume.CopyHealthy
+		} // a new copy would set it aside
+		return !isUsable(s) || s.joining >= d.settings.RepairCopies || slices.ContainsFunc(d.strays[d.next.Volume], awaitsDrop)
+	}
 	others := slices.DeleteFunc(slices.Clone(d.all), func(s *candidate) bool {
 		return volume.HasNode(holders, s.ID) || !isUsable(s) && (s.Ready || !s.isStaying())
 	})

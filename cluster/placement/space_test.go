@@ -10,7 +10,6 @@ import (
 	"weedd/volume"
 )
 
-
 // host returns disks a, b and so on of 1,000 GiB with so much free, of which 10 GiB are their reserve.
 func host(free ...uint64) (v placement.View) {
 	for i, f := range free {
@@ -204,7 +203,7 @@ func TestShardsAreSpreadForARaisedReplication(t *testing.T) {
 		w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c", "x/r/d")
 		w.code.Data, w.code.Parity = 4, 2
 		w.setForm(volume.FormShards)
-		w.want("done: 1 1 2 2")
+		w.want("coded: 2 2 2")
 		w.add("x/r/e")
 		w.add("x/r/f")
 		return w
@@ -214,17 +213,27 @@ func TestShardsAreSpreadForARaisedReplication(t *testing.T) {
 			if c := w.entry().Coding; c == nil || c.Stage != volume.CodingDone {
 				w.fail("it is decoded")
 			}
-			return w.form() == "done: 1 1 1 1 1 1" && w.entry().Before == nil
+			return w.form() == "coded: 1 1 1 1 1 1" && w.entry().Before == nil
 		})
 	}
 	w := grown()
 	w.replicate("002")
 	wantSpread(w)
 
+	w = grown() // it waits until an old copy is dropped
+	old := volume.Holder{Node: "f", Copy: 7}
+	w.kept[old] = &piece{epoch: 1}
+	w.replicate("002")
+	if steps := placement.Reconcile(w.view(), placement.Settings{}); len(steps) > 0 {
+		t.Errorf("beside an old copy: %+v", steps)
+	}
+	delete(w.kept, old)
+	wantSpread(w)
+
 	w = grown() // it waits for a node that is down
 	*w.node("f") = gone(*w.node("f"), time.Second)
 	w.replicate("002")
-	w.want("done: 1 1 2 2")
+	w.want("coded: 2 2 2")
 	w.node("f").Alive, w.node("f").Ready, w.node("f").AwayFor = true, true, 0
 	wantSpread(w)
 }

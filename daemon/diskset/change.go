@@ -110,7 +110,14 @@ func (c Change) Plan(host cluster.HostDisks, sights []Sight) (p Plan, err error)
 
 // ErrTooFew refuses the removal of a disk that the host cannot do without.
 func ErrTooFew(host cluster.HostDisks, old cluster.HostDisk) error {
-	return fmt.Errorf("the store needs %d disks; replace %s, or add another disk first", host.Fewest(), old.Path)
+	if old.IsFaulty() {
+		return fmt.Errorf("the store needs %d disks; mount a blank one in the place of %s, and run `weedd disk replace`", host.Fewest(), old.Path)
+	}
+	why := ""
+	if host.Widest > cluster.DisksToSurviveTwo {
+		why = ", one for each shard of its volumes"
+	}
+	return fmt.Errorf("the store needs %d disks%s; replace %s, or add another disk first", host.Fewest(), why, old.Path)
 }
 
 // findBlank returns the new disk, if it may join those that work.

@@ -358,7 +358,7 @@ func TestLocateInvertsCutting(t *testing.T) {
 			if size > 0 {
 				shards = append(shards, make([]byte, g.length), make([]byte, g.length))
 				must(t, code.Encode(shards))
-				sameShards(t, &Encoder{g, 2, code, bytes.NewReader(dat)}, shards)
+				sameShards(t, &Encoder{g, 2, code, bytes.NewReader(dat), make([]vfs.ReadAhead, g.data)}, shards)
 			}
 		}
 	}

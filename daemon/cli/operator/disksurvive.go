@@ -62,18 +62,41 @@ func (o *diskRequester) checkSurviveTwo(cmd *cobra.Command) (diskset.Answer, err
 		return a, errors.New("the cluster has other hosts; see weedd replication")
 	case len(a.Faulty()) > 0:
 		return a, errors.New("a disk is out of use; weedd status says what to do first")
+	case a.SurvivesTwo: // the change has begun, and had its room then
+		return a, nil
 	case v.AwaitsReports():
 		return a, errors.New("not all disks have reported their volumes yet; try again in a moment")
 	}
+	return a, checkRoomToSurviveTwo(v)
+}
+
+// checkRoomToSurviveTwo returns an error unless the disks take the third copies and two more of the metadata, and six of
+// them a shard of each volume. An eighth of the free space stays free.
+func checkRoomToSurviveTwo(v cluster.View) error {
 	needed := 3*v.Coding.Plain.Bytes - v.Coding.Plain.Disk
 	if v.S3 != nil && len(v.S3.Members) > 0 {
 		needed += int64(cluster.MastersToSurvive(2)-len(v.S3.Members)) * v.S3.Members[0].Size
 	}
-	if room := (v.Space.Available - v.Space.Freeable) / 8 * 7; room < needed {
-		return a, fmt.Errorf("the further copies take %s, and the disks have room for %s; add a disk, delete objects, or run weedd s3 compact",
-			command.FormatBytes(needed), command.FormatBytes(room))
+	held := map[cluster.NodeID]int64{}
+	for _, dir := range v.Summary.Dirs {
+		held[dir.Node] += dir.Disk
 	}
-	return a, nil
+	share := v.Coding.Coded.Disk / cluster.DisksToSurviveTwo
+	var room, roomForShards int64
+	for _, n := range v.Nodes {
+		for _, d := range n.Disks {
+			free := max(int64(d.FreeB)-int64(d.MinFreeB+2*d.KeptB), 0) / 8 * 7
+			room, roomForShards = room+free, roomForShards+min(held[n.ID]+free, share)
+		}
+	}
+	const advice = "add a disk, delete objects, or run weedd s3 compact"
+	switch lacking := share*cluster.DisksToSurviveTwo - roomForShards; {
+	case room < needed:
+		return fmt.Errorf("the further copies take %s, and the disks have room for %s; %s", command.FormatBytes(needed), command.FormatBytes(room), advice)
+	case lacking > 0:
+		return fmt.Errorf("six disks must each take %s of shards, and the fullest lack %s for that; %s", command.FormatBytes(share), command.FormatBytes(lacking), advice)
+	}
+	return nil
 }
 
 // surviveTwo takes the steps that are left. Each of them only adds redundancy.

@@ -1,0 +1,31 @@
+package operator
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+func TestSurvivingTwoNeedsRoomInAllAndOnSixDisks(t *testing.T) {
+	t.Parallel()
+	for want, free := range map[string][]uint64{ // the first three disks hold 200 bytes of shards each
+		"<nil>":                   {80, 80, 80, 160, 160, 160},
+		"the further copies take": {0, 0, 0, 120, 120, 120},
+		"the fullest lack 100 B":  {800, 800, 800, 800, 800, 0},
+	} {
+		v := cluster.View{Summary: &cluster.ViewSummary{}, Coding: cluster.ViewCoding{Plain: cluster.ViewKept{Bytes: 400, Disk: 800}, Coded: cluster.ViewKept{Disk: 600}}}
+		for i, bytes := range free {
+			id := cluster.NodeID(fmt.Sprint(i))
+			v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id}, Disks: []volume.DiskReport{{FreeB: bytes}}})
+			if i < 3 {
+				v.Summary.Dirs = append(v.Summary.Dirs, cluster.ViewDir{Node: id, Disk: 200})
+			}
+		}
+		if err := checkRoomToSurviveTwo(v); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with %v free: %v, want %s", free, err, want)
+		}
+	}
+}
