@@ -222,3 +222,37 @@ func TestMoreCopiesForAVolumeInShardsLeaveNothingAside(t *testing.T) {
 		c.check()
 	})
 }
+
+// The configuration is that of the guide.
+func TestFiveHostsGoOnWithoutAnyTwo(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := &shardsCluster{files: map[string][]byte{}, Cluster: daemontest.Start(t, 5, func(_ int, c *config.Config) {
+			c.Master.DefaultReplication, c.Master.CodeShards, c.Master.WritableVolumes = cluster.ThreeDisks, config.Shards{Data: 3, Parity: 2}, 1
+		})}
+		store := func(n *daemontest.Node, count int) {
+			for range count {
+				data := bytes.Repeat(fmt.Appendf(nil, "%8d", len(c.files)), 32<<10)
+				fid, err := n.Submit("", data)
+				id, parsed := volume.ParseFileID(fid)
+				if err = errors.Join(err, parsed); err != nil {
+					t.Fatal(err)
+				}
+				c.files[fid], c.id = data, id.Volume
+			}
+		}
+		store(c.Nodes[0], 24)
+		c.OrderShards(c.id)
+		c.Await("each host has only a shard", func() error {
+			if logs := daemontest.Glob("*.wlog", c.Nodes...); len(logs) != 5 {
+				return fmt.Errorf("released: %v", logs)
+			}
+			return nil
+		})
+		store(c.Nodes[0], 6)
+		c.Leader().Kill()
+		c.Running()[0].Kill()
+		store(c.Running()[0], 6)
+		c.WantFiles(c.files)
+	})
+}

@@ -13,6 +13,7 @@ import (
 
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
+	"weedd/volume/base/vfs/harddisk"
 	"weedd/volume/store/volumedir"
 )
 
@@ -36,9 +37,10 @@ type medium struct {
 	size       int64          // less than capacity while another program has taken room
 	failing    []faultfs.Kind // the operations that fail
 	readOnly   bool
-	delay      time.Duration // of each write and sync
-	slowUntil  time.Time     // by then the calls have returned that began before the last delay ended
-	hangs      chan struct{} // closed when it responds again; nil if it does
+	delay      time.Duration  // of each write and sync
+	hard       *harddisk.Disk // queues the writes and syncs; nil unless all disks are slow
+	slowUntil  time.Time      // by then the calls have returned that began before the last delay ended
+	hangs      chan struct{}  // closed when it responds again; nil if it does
 	hangsSince time.Time
 	littered   bool            // it has failed, so it may have files that only the next start removes
 	dead       bool            // for good
@@ -63,7 +65,7 @@ func (d *disk) apply() {
 }
 
 func (m *medium) afflict(fs *faultfs.FS) {
-	dead, failing, delay, hangs := m.dead, m.failing, m.delay, m.hangs
+	dead, failing, delay, hangs, hard := m.dead, m.failing, m.delay, m.hangs, m.hard
 	fs.SetHang(func(faultfs.Op) <-chan struct{} { return hangs })
 	fs.SetFault(func(op faultfs.Op) error {
 		if dead || slices.Contains(failing, op.Kind) {
@@ -72,6 +74,10 @@ func (m *medium) afflict(fs *faultfs.FS) {
 		return nil
 	})
 	fs.SetDelay(func(op faultfs.Op) time.Duration {
+		if hard != nil && (op.Kind == faultfs.Sync || op.Kind == faultfs.SyncDir) { // it writes the data, and then the journal
+			hard.Write(0, chunkSize)
+			return hard.Write(0, 0)
+		}
 		switch op.Kind {
 		case faultfs.Sync, faultfs.SyncDir: // a crash can only hit what takes time
 			return max(delay, time.Millisecond)

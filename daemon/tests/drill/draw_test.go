@@ -30,14 +30,29 @@ var themes = []theme{
 // draw returns the story of a seed.
 func draw(seed uint64) story {
 	if seed >= firstMachineSeed {
-		return useLongBlobs(seed, drawMachine(seed))
+		return useLongBlobs(seed, addSlowDisks(seed-firstMachineSeed, drawMachine(seed)))
 	}
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
 	s = addSmallDisks(seed, addTeamSteps(seed, addS3(seed, s)))
 	s = limitOpenFiles(seed, addPairs(seed, addTargets(seed, addEncryption(seed, addAddresses(seed, s)))))
 	s = useDefaultGrowth(seed, addSecretChanges(seed, addRotations(seed, addSiteLosses(seed, addBackupDamage(seed, addKeyLoss(seed, s))))))
-	return useLongBlobs(seed, s)
+	return useLongBlobs(seed, addSlowDisks(seed, s))
+}
+
+// firstHardDiskSeed is the first seed that may draw slow disks everywhere, or a machine that survives two.
+const firstHardDiskSeed = 67_062_000
+
+// addSlowDisks begins a seventh of those stories with a time in which all disks are slow.
+func addSlowDisks(seed uint64, s story) story {
+	if seed >= firstHardDiskSeed && seed%7 == 0 {
+		at := 0
+		if len(s.steps) > 0 && s.steps[0].verb == "fill-bucket" {
+			at = 1
+		}
+		s.steps = slices.Insert(s.steps, at, step{verb: "slow-all-disks", pick: int(seed / 7 % 2), lasts: 20 * time.Second})
+	}
+	return s
 }
 
 // useLongBlobs makes half of the further stories with S3 large, if their disks have the room.

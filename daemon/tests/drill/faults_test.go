@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"weedd/volume/base/progress"
 	"weedd/volume/base/vfs/faultfs"
+	"weedd/volume/base/vfs/harddisk"
 	"weedd/volume/base/vnet/faultnet"
 )
 
@@ -154,6 +156,27 @@ func slowDisk(w *world, h *host, s step) {
 			m.slowUntil = until
 		}
 	})
+}
+
+// slowAllDisks makes all disks hard disks with a tenth or a twentieth of their speed, and waits until that is over.
+// It is no fault: requests may take longer, but none may fail, and no node may warn.
+func slowAllDisks(w *world, _ *host, s step) {
+	setAll := func(slower float64) {
+		for _, h := range w.hosts {
+			for _, d := range h.disks {
+				d.hard = nil
+				if slower > 0 {
+					d.hard = harddisk.New(slower)
+				}
+				d.apply()
+			}
+		}
+	}
+	w.chapter.allowDelay(progress.MaxPatience)
+	setAll(choose(s.pick, 10.0, 20))
+	w.sleep(min(s.lasts, 20*time.Second))
+	setAll(0)
+	w.sleep(faultDelay)
 }
 
 // unmountDisk restarts h without a disk. That stays so until the status complains.

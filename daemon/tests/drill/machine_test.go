@@ -27,7 +27,7 @@ type machine struct {
 	ip     netip.Addr
 	system *faultfs.FS // has the mount points
 	bays   []*bay
-	faulty *host // the one disk that faults hit in this chapter; nil before the first
+	faulty []*host // the disks that faults hit in this chapter; at most as many as the store survives
 	isOff  bool
 	boots  int
 
@@ -62,9 +62,12 @@ func (w *world) foundMachine(disks int) {
 		m.insertBlank(b)
 		claimed = append(claimed, m.claim(b))
 	}
-	m.roster = diskset.NewRoster(claimed)
+	m.roster = diskset.NewRosterFor(config.Config{DisksSurvive: m.losses()}, claimed)
 	m.judge()
 }
+
+// losses returns how many faulty disks the machine bears.
+func (m *machine) losses() int { return int(m.w.shape.replication[2] - '0') }
 
 func (m *machine) newBay() *bay {
 	b := &bay{path: filepath.Join(m.w.dir, "mnt", fmt.Sprint("disk", len(m.bays)+1))}
@@ -175,7 +178,7 @@ func (m *machine) judge() {
 			m.w.journal.note("%s is %s %s", d.Path, disks[i].State, disks[i].Why)
 		}
 	}
-	m.disks.Store(&cluster.HostDisks{Set: roster.Set, Disks: disks})
+	m.disks.Store(&cluster.HostDisks{Set: roster.Set, Disks: disks, SurvivesTwo: roster.SurvivesTwo})
 	m.w.publishAddresses()
 }
 

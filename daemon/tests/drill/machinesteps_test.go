@@ -24,27 +24,31 @@ var diskFaults = []string{"lose-disk", "hang-disk", "read-only-disk", "failing-d
 // borne is the causes that take nothing from the promise of a machine.
 const borne = operated | died | diskTrouble | damaged
 
-// aim returns the disk that a step hits. A machine bears one faulty disk, so all faults of a chapter hit the same.
+// aim returns the disk that a step hits. Once a chapter has as many faulty disks as the machine bears, it is one of those.
 func (m *machine) aim(v *verb, h *host) *host {
-	if !slices.Contains(diskFaults, v.name) {
+	switch {
+	case !slices.Contains(diskFaults, v.name) || slices.Contains(m.faulty, h):
 		return h
+	case len(m.faulty) == m.losses():
+		return choose(h.number, m.faulty...)
 	}
-	if m.faulty == nil {
-		m.faulty = h
-		m.excuseFaulty()
-		m.w.blame(died) // most faults end its node
-		m.w.journal.explained = append(m.w.journal.explained, m.w.journal.log.Expect("could not record a failed copy"))
-	}
-	return m.faulty
+	m.faulty = append(m.faulty, h)
+	m.excuseFaulty()
+	m.w.blame(died) // most faults end its node
+	m.w.journal.explained = append(m.w.journal.explained, m.w.journal.log.Expect("could not record a failed copy"))
+	return h
 }
 
-// excuseFaulty lets the requests fail that the gateway on the faulty disk has taken (limit 20).
+// excuseFaulty lets the requests fail that the gateways on the faulty disks have taken (limit 20). Each of two faults may delay a request.
 func (m *machine) excuseFaulty() {
 	c := &m.w.chapter
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if m.faulty != nil {
-		c.service.victim = m.faulty.gatewayAddr()
+	if len(m.faulty) > 0 {
+		c.service.victim = m.faulty[0].gatewayAddr()
+	}
+	if len(m.faulty) > 1 {
+		c.service.secondVictim, c.service.delay = m.faulty[1].gatewayAddr(), max(c.service.delay, faultDelay)
 	}
 }
 
@@ -174,7 +178,16 @@ func (m *machine) exchange(h *host, pick int) diskset.Change {
 		b = m.newBay()
 	}
 	m.insertBlank(b)
-	return diskset.Change{Kind: diskset.Replace, New: b.path}
+	return m.replacing(h, b)
+}
+
+// replacing returns the change that puts the disk in b in the place of h. It names h only if another may be faulty too.
+func (m *machine) replacing(h *host, b *bay) diskset.Change {
+	c := diskset.Change{Kind: diskset.Replace, New: b.path}
+	if len(m.faulty) > 1 {
+		c.Old = string(h.member.Node)
+	}
+	return c
 }
 
 // mayReplace reports whether weedd disk replace would go on without --force: the leader knows that the others have all.
@@ -240,7 +253,11 @@ func (m *machine) subject(text string) (*host, *disk) {
 
 // seeToDisk mounts a missing disk again, or replaces the one at the path in the advised command.
 func (m *machine) seeToDisk(a advice) bool {
-	h, b := m.faulty, m.bayAt(a.Command[strings.LastIndexByte(a.Command, ' ')+1:])
+	b := m.bayAt(a.Command[strings.LastIndexByte(a.Command, ' ')+1:])
+	h := find(m.faulty, func(h *host) bool { return len(m.faulty) == 1 || !h.lost && b != nil && h.member.Path == b.path })
+	if h == nil { // the command names a blank disk elsewhere
+		h = find(m.faulty, func(h *host) bool { return !h.lost && h.process == nil })
+	}
 	switch {
 	case h == nil || b == nil:
 		return false
@@ -254,13 +271,13 @@ func (m *machine) seeToDisk(a advice) bool {
 	if b.holds == nil || b.holds == h || b.holds.isRetired {
 		m.insertBlank(b)
 	}
-	return m.carryOut(diskset.Change{Kind: diskset.Replace, New: b.path})
+	return m.carryOut(m.replacing(h, b))
 }
 
 // checkWhole fails unless the status makes its promise, and for a copy with bytes that are only in the page cache, although a
 // sync has succeeded since.
 func (m *machine) checkWhole(view cluster.View) {
-	if !strings.HasPrefix(view.Survives, "any one disk") {
+	if !strings.HasPrefix(view.Survives, []string{1: "any one disk", 2: "any two disks"}[m.losses()]) {
 		m.w.fail(checkStatus, "the cluster is whole, and survives %q", view.Survives)
 	}
 	for _, h := range m.w.present() {
@@ -277,7 +294,7 @@ func (m *machine) checkWhole(view cluster.View) {
 // firstMachineSeed is the first seed that draws a machine. The soak begins far below it.
 const firstMachineSeed = 1e15
 
-// drawMachine returns a story of a machine. Each chapter has one faulty disk, and other events around it.
+// drawMachine returns a story of a machine. Each chapter has one faulty disk or two, and other events around them.
 func drawMachine(seed uint64) story {
 	r := rand.New(rand.NewPCG(seed, 35))
 	disks := oneOf(r, 3, 3, 4, 4, 4, 5, 6)
@@ -286,6 +303,10 @@ func drawMachine(seed uint64) story {
 		volumeMiB: oneOf(r, 4, 8), writable: oneOf(r, 1, 2, 6), shards: "auto", codeAfter: oneOf(r, 0, 0, 10*time.Second),
 		repairAfter: oneOf(r, 5*time.Second, 24*time.Hour), clients: "overwrite,delete,chunks", s3: r.IntN(4) > 0,
 	}}
+	if seed >= firstMachineSeed+firstHardDiskSeed && seed%5 < 2 {
+		disks = oneOf(r, 6, 6, 7, 8)
+		s.shape.hosts, s.shape.replication = "mv,mv,mv,mv,mv"+strings.Repeat(",v", disks-5), "002"
+	}
 	add := func(verb string, after time.Duration) {
 		lasts := oneOf(r, 100*time.Millisecond, time.Second, 3*time.Second, 8*time.Second, time.Hour)
 		s.steps = append(s.steps, step{verb: verb, after: after, host: r.IntN(disks+2) - 1, pick: r.IntN(1000), lasts: lasts})

@@ -28,10 +28,12 @@ var singleFaults = []string{"kill", "power-cut", "freeze", "isolate", "restart"}
 
 // A service is the promise of a chapter. Its lock is the chapter's.
 type service struct {
-	level    promise
-	victim   string    // the gateway of the one host that a fault has hit; "" for no such fault
-	operated bool      // a command may be at work
-	ended    time.Time // when the promise began anew
+	level        promise
+	victim       string        // the gateway of the one host that a fault has hit; "" for no such fault
+	secondVictim string        // likewise, on a machine that survives two disks
+	delay        time.Duration // that a request may take beyond faultDelay
+	operated     bool          // a command may be at work
+	ended        time.Time     // when the promise began anew
 
 	hasPlace bool       // two hosts can take the copies of an upload
 	troubled netip.Addr // the one host that cannot; zero before a fault
@@ -51,8 +53,28 @@ func (c *chapter) promiseSince(began time.Time, gateway string) promise {
 	return least
 }
 
+// allowDelay lets requests take longer, until the promise begins anew.
+func (c *chapter) allowDelay(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.service.delay = max(c.service.delay, d)
+}
+
+// delaySince returns how long a request may take that began at that time.
+func (c *chapter) delaySince(began time.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	longest := c.service.delay
+	for _, s := range c.earlier {
+		if !s.ended.Before(began) {
+			longest = max(longest, s.delay)
+		}
+	}
+	return faultDelay + longest
+}
+
 func (s service) owedBy(gateway string) promise {
-	if gateway == s.victim {
+	if gateway == s.victim || gateway == s.secondVictim && gateway != "" {
 		return nothingPromised
 	}
 	return s.level

@@ -141,10 +141,10 @@ func (c *s3Clients) send(gateway string, q s3Request, expected ...s3error.Code) 
 	case promised == allServed || promised == readsServed && q.method == http.MethodGet:
 		c.w.fail(checkServed, "%s %s fails: %s", q.method, q.path, r)
 	}
-	if promised == allServed && r.took > faultDelay {
+	if promised == allServed && r.took > c.w.chapter.delaySince(began) {
 		c.w.fail(checkServed, "%s %s is too slow: %s", q.method, q.path, r)
 	}
-	if promised == allServed {
+	if promised == allServed && c.w.chapter.delaySince(began) == faultDelay {
 		c.w.checkUndelayed(q, r)
 	}
 	return r

@@ -12,6 +12,7 @@ import (
 )
 
 // checkTwoDisks fails for an acknowledged upload that only one host has, although there was a place for a second copy (limit 6).
+// On a machine that survives two disks, it fails if only two have it.
 const checkTwoDisks = "two-disks"
 
 // oneHostFaults keep one host from taking copies, and leave the others alone.
@@ -41,7 +42,7 @@ func (w *world) checkUpload(addr string, began time.Time, data []byte, isObject 
 			holders++
 		}
 	}
-	if holders < 2 {
+	if holders < 2 || w.machine != nil && holders <= w.machine.losses() {
 		w.fail(checkTwoDisks, "%s has acknowledged %s after %v, and %d hosts have it", addr, want, time.Since(began), holders)
 	}
 }

@@ -125,6 +125,7 @@ var verbs = []verb{
 	{"reject-key", 0, 0, rejectKey},
 	{"rotate-secret", 0, 0, rotateSecret},
 	{"cut-site", 0, 0, cutSite},
+	{"slow-all-disks", 0, 0, slowAllDisks},
 	{"slow-site", 0, 0, slowSite},
 	{"freeze-site", 0, 0, freezeSite},
 	{"kill-site", 0, 0, killSite},

@@ -163,7 +163,7 @@ func (p *patient) begin(disks int, spared bool) {
 	p.logs.Expect(slices.Concat(warnings.HostDiskLost, warnings.Operated, warnings.CopyDiffers, warnings.StateLost)...)
 	p.logs.Expect("operator promoted a copy", "volume forgotten at an operator's request")
 	p.startWhole()
-	for i := 1; spared && i <= cluster.MetadataCopies; i++ {
+	for i := 1; spared && i <= cluster.MastersToSurvive(1); i++ {
 		p.weedd("drain", "--wait", p.disk(i))
 	}
 	p.objects = newLedger(p.t, p.sdk())
@@ -180,7 +180,7 @@ func (p *patient) write(objects int) {
 
 // undoDrains lets the masters' disks take data again.
 func (p *patient) undoDrains() {
-	for i := 1; i <= cluster.MetadataCopies; i++ {
+	for i := 1; i <= cluster.MastersToSurvive(1); i++ {
 		p.weedd("drain", "--undo", p.disk(i))
 	}
 }

@@ -125,6 +125,7 @@ func TestE2E(t *testing.T) {
 	run("volumes go into shards, and outlive a host there", coding)
 	run("disks of one host are replaced, added, removed and swapped", severalDisks)
 	run("a store of 0.4.0 is converted, and then survives a disk", converting)
+	run("a store of 0.5.0 grows to six disks, and then survives any two", survivingTwo)
 	run("a host with disks is upgraded, and goes back", upgradingDisks)
 	run("the disks of 0.5.0 open whole", openingReleasedDisks)
 	run("the advice of weedd server works for root", mendingAlone)
