@@ -62,11 +62,14 @@ type disks struct {
 }
 
 // mountDisks mounts new disks until the benchmark ends. Their images bypass the page cache, which would have each byte twice.
-func mountDisks(b *testing.B, count int) *disks {
+func mountDisks(b *testing.B, count int) *disks { return mountDisksOf(b, count, "8G", "") }
+
+// mountDisksOf is mountDisks with a size, and with options for mkfs.ext4.
+func mountDisksOf(b *testing.B, count int, size, options string) *disks {
 	d := &disks{dir: scratchDir(b, *keptDir), count: count}
 	for i := range count {
 		path := filepath.Join(d.dir, fmt.Sprint("disk", i+1))
-		must(b, sh(nil, `mkdir "$1"; truncate --size 8G "$1.img"; mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0 "$1.img"; mount -o loop "$1.img" "$1"`, path))
+		must(b, sh(nil, `mkdir "$1"; truncate --size "$2" "$1.img"; mkfs.ext4 -q $3 -E lazy_itable_init=0,lazy_journal_init=0 "$1.img"; mount -o loop "$1.img" "$1"`, path, size, options))
 		b.Cleanup(func() { must(b, sh(nil, `umount --lazy "$1"`, path)) }) // killed processes may not be gone yet
 		must(b, sh(nil, `losetup --direct-io=on "$(findmnt --noheadings --output SOURCE "$1")"`, path))
 	}
@@ -91,9 +94,10 @@ func (d *disks) startAt(ctx context.Context, b *testing.B, with program, paths s
 	p, host := new(process), fmt.Sprint("127.0.0.", d.stores)
 	p.Dir, p.S3, p.LogFile = d.dir, fmt.Sprint(host, ":", 9000+d.stores), filepath.Join(d.dir, fmt.Sprint("log", d.stores))
 	p.Command = []string{with.path, "server", "--address", p.S3, paths}
+	p.Master = fmt.Sprint(host, ":", 9100+d.stores)
 	p.Env = []string{
 		"MINIO_ROOT_USER=" + s3Signer.AccessKey, "MINIO_ROOT_PASSWORD=" + s3Signer.Secret, "MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off",
-		"WEEDD_ADDRESS=" + host, fmt.Sprint("WEEDD_MASTER_HTTP=", host, ":", 9100+d.stores), "TMPDIR=" + d.dir, "HOME=" + d.dir,
+		"WEEDD_ADDRESS=" + host, "WEEDD_MASTER_HTTP=" + p.Master, "TMPDIR=" + d.dir, "HOME=" + d.dir,
 	}
 	p.Env = append(p.Env, d.env...)
 	p.Start(b)
