@@ -172,11 +172,20 @@ groups:
       - record: instance_dir:weedd_volume_disk_free:ratio
         expr: weedd_volume_disk_bytes{kind="free"} / ignoring (kind) weedd_volume_disk_bytes{kind="all"}
 
+      # Deleted data counts as free only while it can be freed. Releases before 0.6.0 do not report it.
+      - record: instance_dir:weedd_volume_disk_available:bytes
+        expr: |
+          sum without (kind) (weedd_volume_disk_bytes{kind="free"}) + weedd_volume_disk_freeable_bytes
+            or sum without (kind) (weedd_volume_disk_bytes{kind="free"})
+
+      - record: instance_dir:weedd_volume_disk_available:ratio
+        expr: instance_dir:weedd_volume_disk_available:bytes / ignoring (kind) weedd_volume_disk_bytes{kind="all"}
+
       - alert: WeeddDiskFillsUp
         expr: |
-          instance_dir:weedd_volume_disk_free:ratio < 0.1
-            or (instance_dir:weedd_volume_disk_free:ratio < 0.3
-              and ignoring (kind) predict_linear(weedd_volume_disk_bytes{kind="free"}[1d], 4 * 86400) < 0)
+          instance_dir:weedd_volume_disk_available:ratio < 0.1
+            or (instance_dir:weedd_volume_disk_available:ratio < 0.3
+              and predict_linear(instance_dir:weedd_volume_disk_available:bytes[1d], 4 * 86400) < 0)
         for: 1h
         labels: {severity: warning}
         annotations:

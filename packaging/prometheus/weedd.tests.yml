@@ -243,6 +243,7 @@ tests:
         exp_samples: [{labels: '{alertname="WeeddDamagedFiles",instance="a"}', value: 1}]
 
   # Free: a 9 % and b 11 % throughout; c falls from 31 % by a tenth of the disk a day, d from 90 %.
+  # e is like a, but has deleted data that can be freed.
   - name: disks fill up
     interval: 4m
     input_series:
@@ -254,6 +255,9 @@ tests:
       - {series: 'weedd_volume_disk_bytes{instance="c",dir="/1",kind="free"}', values: "1116-1x90"}
       - {series: 'weedd_volume_disk_bytes{instance="d",dir="/1",kind="all"}', values: "3600x90"}
       - {series: 'weedd_volume_disk_bytes{instance="d",dir="/1",kind="free"}', values: "3240-1x90"}
+      - {series: 'weedd_volume_disk_bytes{instance="e",dir="/1",kind="all"}', values: "3600x90"}
+      - {series: 'weedd_volume_disk_bytes{instance="e",dir="/1",kind="free"}', values: "324x90"}
+      - {series: 'weedd_volume_disk_freeable_bytes{instance="e",dir="/1"}', values: "900x90"}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 59m, exp_samples: []}
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
