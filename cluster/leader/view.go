@@ -83,6 +83,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	v.Volumes, v.Foreign, v.Summary = counted.page.Volumes, counted.page.Foreign, counted.page.Summary
 
 	if v.IsOnlyDisks() {
+		v.Disks = new(*v.Disks) // other views may share it
 		v.Disks.Widest = min(counted.widest, len(v.Disks.Members()))
 	}
 	v.Space = t.space.sum(v.Nodes)
