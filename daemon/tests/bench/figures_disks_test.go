@@ -62,14 +62,11 @@ type disks struct {
 }
 
 // mountDisks mounts new disks until the benchmark ends. Their images bypass the page cache, which would have each byte twice.
-func mountDisks(b *testing.B, count int) *disks { return mountDisksOf(b, count, "8G", "") }
-
-// mountDisksOf is mountDisks with a size, and with options for mkfs.ext4.
-func mountDisksOf(b *testing.B, count int, size, options string) *disks {
+func mountDisks(b *testing.B, count int) *disks {
 	d := &disks{dir: scratchDir(b, *keptDir), count: count}
 	for i := range count {
 		path := filepath.Join(d.dir, fmt.Sprint("disk", i+1))
-		must(b, sh(nil, `mkdir "$1"; truncate --size "$2" "$1.img"; mkfs.ext4 -q $3 -E lazy_itable_init=0,lazy_journal_init=0 "$1.img"; mount -o loop "$1.img" "$1"`, path, size, options))
+		must(b, sh(nil, `mkdir "$1"; truncate --size 8G "$1.img"; mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0 "$1.img"; mount -o loop "$1.img" "$1"`, path))
 		b.Cleanup(func() { must(b, sh(nil, `umount --lazy "$1"`, path)) }) // killed processes may not be gone yet
 		must(b, sh(nil, `losetup --direct-io=on "$(findmnt --noheadings --output SOURCE "$1")"`, path))
 	}

@@ -48,7 +48,6 @@ func BenchmarkHardDisks(b *testing.B) {
 	for _, form := range []string{"copies", "shards"} {
 		b.Run("rebuild/"+form, func(b *testing.B) { rebuildOnHardDisks(ctx, b, programs[0], form == "shards") })
 	}
-	b.Run("start", func(b *testing.B) { startOnHardDisks(ctx, b, programs[0]) })
 }
 
 // hardDisks are disks whose images are as slow as their models. Those take no time at first.
