@@ -24,14 +24,20 @@ func (p *planner) shouldReopen(vol *Volume) bool {
 	e := vol.Entry
 	wasCompacted := e.Generation > 0
 	staysClosed := e.Adopted() || e.Coding != nil || e.Form == volume.FormShards // these never get new files
-	hasEnoughOpen := p.settings.ReopenBelow > 0 && p.open[e.Spec] >= p.settings.ReopenBelow && e.Spec.TTL.IsZero() && e.Spec.Placement.Copies() > 1
-	if e.State != volume.StateFull || !wasCompacted || staysClosed || hasEnoughOpen {
+	if e.State != volume.StateFull || !wasCompacted || staysClosed || p.goesIntoShardsInstead(vol) {
 		return false
 	}
 	h, _, _ := e.Holder(e.Primary)
 	r := vol.exactReport(h)
 	return r != nil && r.State == volume.CopyHealthy && r.Generation == e.Generation &&
 		r.Size <= p.sizeLimit(vol)/4*3 && vol.farFromExpiry() && p.spaceForNewFiles(vol) == spaceAvailable
+}
+
+// goesIntoShardsInstead reports whether enough volumes like vol are open, and vol is worth putting into shards as it is.
+func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
+	spec := vol.Entry.Spec
+	hasEnoughOpen := p.settings.ReopenBelow > 0 && p.open[spec] >= p.settings.ReopenBelow
+	return hasEnoughOpen && spec.TTL.IsZero() && spec.Placement.Copies() > 1 && vol.size() >= p.sizeLimit(vol)/smallVolumeDivisor
 }
 
 func (p *planner) countOpenVolumes(v View) {

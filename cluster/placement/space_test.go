@@ -188,11 +188,12 @@ func TestOnlySoManyCompactedVolumesOpenAgain(t *testing.T) {
 		vol := store(&v, 1, "ab", 0)
 		vol.Entry.Generation = 1
 		for _, c := range vol.Copies {
-			c.Report.Generation, c.Report.Size = 1, gib
+			c.Report.Generation, c.Report.Size = 1, 3*gib
 		}
 	}
 	v.Volumes[0].Entry.State = volume.StateOpen
-	if steps := placement.Reconcile(v, placement.Settings{ReopenBelow: 3}); len(steps) != 2 {
+	v.Volumes[4].Copies[0].Report.Size = 8 // an emptied one opens in any case
+	if steps := placement.Reconcile(v, placement.Settings{ReopenBelow: 3}); len(steps) != 3 {
 		t.Errorf("%+v", steps)
 	}
 }
