@@ -159,7 +159,7 @@ func (p *patient) weedd(args ...string) {
 // begin starts a store, and writes objects. With spared, the masters' disks are drained, and get none of them.
 func (p *patient) begin(disks int, spared bool) {
 	p.diskHost = newDiskHost(p.t, p.binary, disks)
-	p.env = append(p.env, "WEEDD_MASTER_WRITABLE_VOLUMES=1", "WEEDD_VOLUME_REPAIR_RATE=0B")
+	p.env = append(p.env, "WEEDD_MASTER_WRITABLE_VOLUMES=1", "WEEDD_VOLUME_REPAIR_RATE=0B", "WEEDD_DISKS_SURVIVE=1")
 	p.logs.Expect(slices.Concat(warnings.HostDiskLost, warnings.Operated, warnings.CopyDiffers, warnings.StateLost)...)
 	p.logs.Expect("operator promoted a copy", "volume forgotten at an operator's request")
 	p.startWhole()
