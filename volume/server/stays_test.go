@@ -58,6 +58,7 @@ func TestAFoundCopyThatAnEntryHasNamedIsDeletedWithItsVolume(t *testing.T) {
 		c.halt("a")
 		delete(c.homes, "a")
 		c.boot("a", c.node("a").fs).mustPut(t, fileID(1, 2), "ours too")
+		synctest.Wait() // the upload may have asked for the entry before the first orders came
 		c.halt("a")
 		c.master.mu.Lock()
 		delete(c.master.entries, 1)
