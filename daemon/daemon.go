@@ -390,6 +390,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		g.Go(func() error { d.announceHolding(inner); return nil })
 	}
 	g.Go(func() error { return d.watch(inner) })
+	g.Go(func() error { d.watchIdleDisks(inner); return nil })
 	g.Go(func() error { d.certs.Run(inner); return nil })
 	g.Go(func() error { d.loneWrites.announce(inner, d.mesh.SetSelf); return nil })
 	g.Go(func() error {

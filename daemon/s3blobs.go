@@ -19,7 +19,7 @@ func (d *Daemon) newBlobStore(storeID func() string) *blobs.Cluster {
 	return blobs.New(blobs.Options{
 		Master: d.master.Master(), Node: d.master.blobs.node, Self: d.dir.Node(), Store: storeID,
 		Replication: d.cfg.Master.DefaultReplication, Uploads: d.uploads, Limits: blobLimits(d.cfg), Keys: d.master.keys.Keys,
-		HasSlowDisk: func() bool { return d.volume != nil && d.volume.store.HasSlowDisk() },
+		HasSlowDisk: func() bool { return d.volume != nil && d.volume.store.HasSlowDisk() }, OwnDisks: &d.ownDisks,
 	})
 }
 

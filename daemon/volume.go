@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -22,6 +23,7 @@ import (
 	"weedd/daemon/internalnet"
 	"weedd/daemon/s3/metadata/metadb"
 	"weedd/volume"
+	"weedd/volume/base/pace"
 	"weedd/volume/base/vfs"
 	"weedd/volume/blobpeer"
 	"weedd/volume/bulk/bulkhttp"
@@ -56,6 +58,24 @@ type volumeRole struct {
 
 // diskStalls reports whether the writes to a directory of volumes make no progress.
 func (d *Daemon) diskStalls() bool { return d.volume != nil && d.volume.store.IsStalled() }
+
+// watchIdleDisks gives requests more time while this node's disks, and so presumably the others, may have to spin up.
+func (d *Daemon) watchIdleDisks(ctx context.Context) {
+	for {
+		select {
+		case <-pace.AfterTick(time.Second):
+		case <-ctx.Done():
+			return
+		}
+		maySleep := d.pulse.MaySleep() // asked in any case, since the pulse needs that
+		if d.volume != nil {
+			maySleep = d.volume.store.MaySleep()
+		}
+		if maySleep {
+			d.ownDisks.NoteIdle()
+		}
+	}
+}
 
 // minFree is how much space a disk keeps free besides the room for a compaction: with less, it is full.
 const minFree = 64 << 20

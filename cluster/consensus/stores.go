@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"time"
 
-	"weedd/volume/base/progress"
-
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"weedd/volume/base/progress"
 )
 
 // guardedStores wraps the stores of a member, so that it survives a disk that fails writes, most often

@@ -36,7 +36,7 @@ type transport struct {
 	preVotes    preVotes
 	replacement replacement
 	idleAppends idleAppends
-	otherDisks  progress.Yardstick // how long the followers take to store entries
+	otherDisks  *progress.Yardstick // how long the followers take to store entries
 	quietUntil  time.Time
 	silent      atomic.Bool // send neither heartbeats nor entries
 	commandDue  atomic.Bool // a member may have nothing but a snapshot; see Group.Applied
@@ -55,6 +55,7 @@ func newTransport(g *Group, logger hclog.Logger) *transport {
 		raftID: g.raftID, clusterID: g.opt.ClusterID, ctx: g.ctx, logs: g.logs, conns: make(map[net.Conn]struct{}),
 	}
 	t := &transport{group: g, stream: s, inbox: newInbox(g), quietUntil: time.Now().Add(g.opt.NoElectionFor), tolerance: adaptiveTimeout{minTimeout: g.opt.Heartbeat, maxTimeout: g.opt.Election}}
+	t.otherDisks = g.opt.OwnDisks.ForOthers()
 	t.progress.members = make(map[string]memberProgress)
 	t.replacement.group = g
 	t.idleAppends.told = make(map[raft.ServerID]logEnd)

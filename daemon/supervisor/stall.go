@@ -6,7 +6,7 @@ import (
 	"weedd/volume/base/vfs"
 )
 
-// stallLimit is how long a device may complete none of its requests. A disk that sleeps needs seconds to spin up.
+// stallLimit is how long a device may complete none of its requests.
 const stallLimit = 15 * time.Second
 
 // A stallWatch notices a device that hangs below its file system, where a look is still answered from memory. It

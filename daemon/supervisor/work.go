@@ -153,7 +153,8 @@ func (w *work) watchDisk() {
 			s.Place = diskset.PlaceOf(w.path)
 			w.pulse.Feel(vfs.OS{}, w.path)
 		}
-		if s.Trouble == "" && devices.isStalled(s.Place.Devices) {
+		maySleep, isStalled := w.pulse.MaySleep(), devices.isStalled(s.Place.Devices)
+		if s.Trouble == "" && isStalled && !maySleep {
 			s.Trouble, s.Why = cluster.DiskHanging, "its device completes no requests"
 		}
 		if err == nil {

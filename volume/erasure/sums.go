@@ -11,9 +11,9 @@ import (
 	"math/bits"
 	"slices"
 
-	"weedd/volume/base/vfs"
-
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"weedd/volume/base/vfs"
 )
 
 // Sums are the checksums of shards, in the format of SeaweedFS's optional .ecsum file.

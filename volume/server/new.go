@@ -23,7 +23,7 @@ func New(o Options) *Server {
 	o.ReportEvery = cmp.Or(o.ReportEvery, time.Second)
 	ctx, cancel := context.WithCancel(context.Background())
 	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{}), sweepSize: 32, volumes: newVolumeTable(o)}
-	s := &Server{env: ev, cancel: cancel, surveying: semaphore.NewWeighted(1)}
+	s := &Server{env: ev, cancel: cancel, surveying: semaphore.NewWeighted(1), otherDisks: o.OwnDisks.ForOthers()}
 	s.createParts()
 	s.SetRepair(o.Repair, o.HurriesRebuilds)
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
@@ -86,7 +86,7 @@ func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 	r = replica.New(replica.Options{
 		Self: volume.Holder{Node: s.opts.Node, Copy: v.CopyID()}, Volume: id, Log: v,
 		DiskHangs: func() bool { return v.Health().Fenced != nil },
-		LastBeat:  v.LastBeat, AwaitBacklogTurn: v.AwaitBacklogTurn, OwnDisks: s.opts.OwnDisks, OtherDisks: &s.otherDisks,
+		LastBeat:  v.LastBeat, AwaitBacklogTurn: v.AwaitBacklogTurn, OwnDisks: s.opts.OwnDisks, OtherDisks: s.otherDisks,
 		Dial: func(ctx context.Context, node volume.NodeID) (replica.Link, error) {
 			if node == s.opts.Node {
 				return s.dialLocal(id)

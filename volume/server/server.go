@@ -59,7 +59,7 @@ type Server struct {
 	cancel    context.CancelFunc  // ends env.ctx
 	surveying *semaphore.Weighted // held while a survey runs for another node
 
-	otherDisks progress.Yardstick // see replica.Options
+	otherDisks *progress.Yardstick // see replica.Options
 
 	// These talk to the leader, and carry out its orders.
 	heartbeat      *heartbeat

@@ -45,6 +45,12 @@ func (s *Store) HasSlowDisk() bool {
 	return slices.ContainsFunc(s.dirs, func(d *volumedir.Dir) bool { return d.Writes.AreSlow() })
 }
 
+// MaySleep reports whether the disks of all directories may have spun down.
+func (s *Store) MaySleep() bool {
+	dirs := s.directories()
+	return len(dirs) > 0 && !slices.ContainsFunc(dirs, func(d *volumedir.Dir) bool { return !d.Pulse().MaySleep() })
+}
+
 // addDir appends d to the directories. It needs the lock even during Open, because the goroutine of a
 // directory that hung may be reading the list.
 func (s *Store) addDir(d *volumedir.Dir) {

@@ -25,6 +25,27 @@ type Yardstick struct {
 	mu      sync.Mutex
 	longest time.Duration
 	notedAt time.Time
+	idleAt  time.Time  // see NoteIdle
+	own     *Yardstick // see ForOthers
+}
+
+// ForOthers returns a new Yardstick for the disks of other nodes. Those may sleep when the disks of y may.
+func (y *Yardstick) ForOthers() *Yardstick { return &Yardstick{own: y} }
+
+// NoteIdle records that the disks may have spun down. For a while, requests may then take MaxPatience.
+func (y *Yardstick) NoteIdle() {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.idleAt = time.Now()
+}
+
+func (y *Yardstick) wasIdle() bool {
+	if y == nil {
+		return false
+	}
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	return !y.idleAt.IsZero() && time.Since(y.idleAt) < yardstickMemory || y.own.wasIdle()
 }
 
 // Note records that a request has just ended, and had begun at that time.
@@ -43,6 +64,9 @@ func (y *Yardstick) Note(began time.Time) {
 func (y *Yardstick) length() time.Duration {
 	if y == nil {
 		return 0
+	}
+	if y.wasIdle() {
+		return MaxPatience
 	}
 	y.mu.Lock()
 	defer y.mu.Unlock()

@@ -28,3 +28,19 @@ func TestAYardstickGoesByTheLongestRequestOfLate(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleDisksGetTheMostPatienceForAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own := new(progress.Yardstick)
+		others := own.ForOthers()
+		own.NoteIdle()
+		own.Note(time.Now()) // one of them has not slept
+		if own.Patience() != progress.MaxPatience || others.Patience() != progress.MaxPatience {
+			t.Errorf("the patience is %v, and %v for others", own.Patience(), others.Patience())
+		}
+		time.Sleep(time.Minute)
+		if got := others.Stretch(time.Second); got != time.Second {
+			t.Errorf("a second is still stretched to %v", got)
+		}
+	})
+}

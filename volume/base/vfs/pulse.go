@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -9,7 +10,10 @@ import (
 )
 
 // Requests counts the requests of a block device.
-type Requests struct{ Completed, InFlight uint64 }
+type Requests struct {
+	Completed, InFlight uint64
+	Rotates             bool // so it may spin down; only a Counter sets it
+}
 
 // RequestsOf asks the kernel about a device such as sda, which causes no I/O. For an unknown device it returns zeros.
 func RequestsOf(device string) Requests {
@@ -36,32 +40,49 @@ func ParseRequests(stat string) (r Requests) {
 // A Counter is a file system that knows how many requests its devices have completed.
 type Counter interface {
 	// CounterOf returns a function that counts them for the file system of path, without I/O.
-	CounterOf(path string) func() uint64
+	CounterOf(path string) func() Requests
 }
 
 // CounterOf implements Counter. It counts at the partition or logical volume, and not at the disks below:
 // their work for others says nothing about this file system. The count stays 0 on ZFS, NFS and tmpfs.
-func (OS) CounterOf(path string) func() uint64 {
+func (OS) CounterOf(path string) func() Requests {
 	mount, _ := MountOf(path) // the zero Mount has no devices
-	devices := mount.devicesIn("/sys")
-	return func() (completed uint64) {
+	devices, rotates := mount.devicesIn("/sys"), slices.ContainsFunc(mount.Disks(), isRotational)
+	return func() Requests {
+		sum := Requests{Rotates: rotates}
 		for _, device := range devices {
-			completed += RequestsOf(device).Completed
+			r := RequestsOf(device)
+			sum.Completed += r.Completed
+			sum.InFlight += r.InFlight
 		}
-		return completed
+		return sum
 	}
 }
 
-// recountAfter is how long a count of requests is used again.
-const recountAfter = 20 * time.Millisecond
+func isRotational(disk string) bool {
+	text, _ := os.ReadFile("/sys/class/block/" + disk + "/queue/rotational")
+	return strings.TrimSpace(string(text)) == "1"
+}
 
-// A Pulse tells a disk that is slow from one that hangs. It beats when the disk completes a request, whoever has sent it.
+const (
+	// recountAfter is how long a count of requests is used again.
+	recountAfter = 20 * time.Millisecond
+	// sleepsAfter is how long a hard disk must have had no request until it may have spun down.
+	sleepsAfter = 30 * time.Second
+	// wakesWithin is how long it may then take for its first request.
+	wakesWithin = 30 * time.Second
+)
+
+// A Pulse tells a disk that is slow from one that hangs. It beats when the disk completes a request, whoever has sent it,
+// and while the disk may be spinning up. To know that, it must be asked about once a second.
 // The zero value knows only the beats that it is told. Safe for concurrent use.
 type Pulse struct {
 	mu        sync.Mutex
-	count     func() uint64
-	completed uint64
+	count     func() Requests
+	last      Requests
 	countedAt time.Time
+	changedAt time.Time // of the first count that had last.Completed
+	restedAt  time.Time // of the last count with nothing in flight
 	beatAt    time.Time
 }
 
@@ -71,7 +92,7 @@ func (p *Pulse) Feel(fs FS, path string) {
 		count := counter.CounterOf(path)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.count, p.completed, p.countedAt = count, count(), time.Now()
+		p.count, p.last, p.countedAt, p.changedAt = count, count(), time.Now(), time.Now()
 	}
 }
 
@@ -87,14 +108,37 @@ func (p *Pulse) Beat() {
 func (p *Pulse) LastBeat() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.count == nil || time.Since(p.countedAt) < recountAfter {
-		return p.beatAt
-	}
-	now := time.Now()
-	completed := p.count()
-	if completed != p.completed && p.countedAt.After(p.beatAt) {
-		p.beatAt = p.countedAt
-	}
-	p.completed, p.countedAt = completed, now
+	p.recountLocked()
 	return p.beatAt
+}
+
+// MaySleep reports whether the disk may have spun down, or is spinning up.
+func (p *Pulse) MaySleep() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.recountLocked()
+	return p.maySleepLocked()
+}
+
+func (p *Pulse) maySleepLocked() bool {
+	return p.last.Rotates && p.restedAt.Sub(p.changedAt) >= sleepsAfter && time.Since(p.restedAt) < wakesWithin
+}
+
+func (p *Pulse) recountLocked() {
+	if p.count == nil || time.Since(p.countedAt) < recountAfter {
+		return
+	}
+	now, requests := time.Now(), p.count()
+	switch {
+	case requests.Completed != p.last.Completed:
+		p.changedAt = now
+		if p.countedAt.After(p.beatAt) {
+			p.beatAt = p.countedAt
+		}
+	case requests.InFlight == 0:
+		p.restedAt = now
+	case p.maySleepLocked():
+		p.beatAt = now
+	}
+	p.last, p.countedAt = requests, now
 }

@@ -25,15 +25,15 @@ type Client struct {
 	local  LocalHolder
 	slow   sync.Map // its keys are the ids of the nodes that took too long to return a piece of a shard
 
-	shardReads progress.Yardstick // of the pieces that have arrived
+	shardReads *progress.Yardstick // of the pieces that have arrived
 }
 
 // Yardstick says how long other nodes have lately taken for a piece of a shard.
-func (hc *Client) Yardstick() *progress.Yardstick { return &hc.shardReads }
+func (hc *Client) Yardstick() *progress.Yardstick { return hc.shardReads }
 
 // NewClient returns a Client that finds the other nodes with rt.
 func NewClient(rt *Router, local LocalHolder) *Client {
-	return &Client{env: rt.env, router: rt, local: local}
+	return &Client{env: rt.env, router: rt, local: local, shardReads: rt.opts.OwnDisks.ForOthers()}
 }
 
 // LocalHolder answers for a holder on this node, as during a move between directories.

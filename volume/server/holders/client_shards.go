@@ -139,7 +139,7 @@ func (hc *Client) RequestShards(ctx context.Context, h volume.Holder, req ShardR
 		return ShardResponse{}, err
 	}
 	began := time.Now()
-	limited, cancel := progress.LimitBy(ctx, &hc.shardReads, StallTimeout)
+	limited, cancel := progress.LimitBy(ctx, hc.shardReads, StallTimeout)
 	defer cancel()
 	a, err := hc.opts.Remote.Shards(limited, n, req)
 	if err == nil && req.Kind == RequestShard {

@@ -42,6 +42,7 @@ type Options struct {
 	Keys func() *seal.Keys
 	// HasSlowDisk reports whether this node has hard disks, and so the others presumably too. It may be nil.
 	HasSlowDisk func() bool
+	OwnDisks    *progress.Yardstick // may be nil
 }
 
 func (o *Options) hasSlowDisk() bool { return o.HasSlowDisk != nil && o.HasSlowDisk() }
@@ -59,12 +60,12 @@ type Cluster struct {
 	limits             atomic.Pointer[Limits]
 	background         *semaphore.Weighted // of backgroundBlobs
 	hardDiskBackground *semaphore.Weighted
-	reads              progress.Yardstick // how long copies take to begin their responses
+	reads              *progress.Yardstick // how long copies take to begin their responses
 }
 
 // New returns a Cluster.
 func New(o Options) *Cluster {
-	c := &Cluster{opts: o, background: semaphore.NewWeighted(backgroundBlobs), hardDiskBackground: semaphore.NewWeighted(hardDiskBackgroundBlobs)}
+	c := &Cluster{opts: o, background: semaphore.NewWeighted(backgroundBlobs), hardDiskBackground: semaphore.NewWeighted(hardDiskBackgroundBlobs), reads: o.OwnDisks.ForOthers()}
 	c.SetLimits(o.Limits)
 	return c
 }

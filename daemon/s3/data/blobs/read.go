@@ -43,7 +43,7 @@ var errNoHolder = errors.New("no node with a copy in sync is known")
 
 // Read implements Store.
 func (c *Cluster) Read(ctx context.Context, w io.Writer, blobs []metadata.Blob, offset, length int64) error {
-	d := download{opts: &c.opts, keys: c.keys(), reads: &c.reads, hold: c.reads.Stretch(c.limits.Load().Hold), out: countingWriter{w: w}}
+	d := download{opts: &c.opts, keys: c.keys(), reads: c.reads, hold: c.reads.Stretch(c.limits.Load().Hold), out: countingWriter{w: w}}
 	for _, b := range blobs { // before the first byte, after which a client could not be told why
 		if b.IsSealed() && !d.keys.Has(b.Seal.Key) {
 			return &seal.MissingKeyError{ID: b.Seal.Key}

@@ -1,6 +1,10 @@
 package faultfs
 
-import "time"
+import (
+	"time"
+
+	"weedd/volume/base/vfs"
+)
 
 // SetHang makes f decide, for each operation to come, whether it hangs: until the
 // channel that f returns is closed, or not at all if that is nil. f must not call
@@ -20,15 +24,15 @@ func (fs *FS) SetDelay(f func(Op) time.Duration) {
 }
 
 // CounterOf implements vfs.Counter. It counts the operations that have taken time, as if the others were served from memory.
-func (m Mounts) CounterOf(path string) func() uint64 {
+func (m Mounts) CounterOf(path string) func() vfs.Requests {
 	fs, _ := m.resolve(path)
-	return func() uint64 {
+	return func() vfs.Requests {
 		if fs == nil {
-			return 0
+			return vfs.Requests{}
 		}
 		fs.mu.Lock()
 		defer fs.mu.Unlock()
-		return fs.delayed
+		return vfs.Requests{Completed: fs.delayed}
 	}
 }
 
