@@ -204,6 +204,9 @@ func (v *Volume) syncFile(mu *iolock.Mutex, f vfs.File) error {
 	err := f.Sync()
 	v.dir.Writes.End()
 	v.dir.Writes.NoteSync(time.Since(began))
+	if err == nil {
+		v.dir.Writes.NoteSuccess()
+	}
 	v.dir.Pulse().Beat() // on ZFS nothing else tells
 	if v.dir.Synced != nil {
 		v.dir.Synced.Observe(time.Since(began).Seconds())

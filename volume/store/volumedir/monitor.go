@@ -194,6 +194,10 @@ func (d *Dir) probeLocked() error {
 		}
 		return f.Close()
 	}
+	if was != nil && was.fence == nil && d.Writes.haveJustWorked() {
+		d.checks-- // so that the next check decides again
+		return nil
+	}
 	d.probedAt = time.Now()
 	return d.writeProbe()
 }

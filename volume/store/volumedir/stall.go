@@ -19,6 +19,7 @@ const (
 type Writes struct {
 	slowSyncs atomic.Int32 // rises with each sync that takes seekTime, and falls twice as fast with the others
 	hasSynced atomic.Bool
+	syncedAt  atomic.Int64 // unix ns at which a volume was last synced without an error
 	pending   atomic.Int32
 	movedAt   atomic.Int64 // unix ns at which a write last ended, or began while none was pending
 }
@@ -55,3 +56,11 @@ func (w *Writes) NoteSync(took time.Duration) {
 
 // AreSlow reports whether the latest syncs have taken as long as those of a hard disk.
 func (w *Writes) AreSlow() bool { return w.slowSyncs.Load() > maxSlowSyncs/2 }
+
+// NoteSuccess records that a volume was synced.
+func (w *Writes) NoteSuccess() { w.syncedAt.Store(time.Now().UnixNano()) }
+
+// haveJustWorked reports whether a hard disk has just shown that it accepts writes. A test write would cost it more seeks.
+func (w *Writes) haveJustWorked() bool {
+	return w.AreSlow() && time.Since(time.Unix(0, w.syncedAt.Load())) < CheckEvery
+}
