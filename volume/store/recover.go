@@ -77,12 +77,13 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !fromFile {
-		set := v.coder.shards.Load()
-		if !set.Usable() {
-			return empty, nil
-		}
+	switch set := v.coder.shards.Load(); {
+	case !fromFile && !set.Usable():
+		return empty, nil
+	case !fromFile:
 		c = &set.Checkpoint
+	case set.Usable() && slices.Equal(c.Sums.Blocks, set.Checkpoint.Sums.Blocks): // they take more memory than the index
+		c.Sums.Blocks = slices.Clip(set.Checkpoint.Sums.Blocks)
 	}
 	size, err := v.dat().Size()
 	if err != nil {

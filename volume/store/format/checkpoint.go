@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math"
+	"slices"
 
 	"weedd/volume"
 )
@@ -71,6 +72,7 @@ func DecodeCheckpoint(b []byte) (*Checkpoint, error) {
 	if !sumsFit || !lengthsFit {
 		return nil, errors.New("checkpoint: inconsistent contents")
 	}
+	c.Sums.Blocks = slices.Grow(c.Sums.Blocks, int(n))
 	for i := range n {
 		c.Sums.Blocks = append(c.Sums.Blocks, binary.BigEndian.Uint32(b[ckptHeader+4*i:]))
 	}
