@@ -136,8 +136,8 @@ func (c *conversionState) updateSummary(view placement.View, settings placement.
 			if e.Form == volume.FormShards {
 				summary.Waiting++
 			}
-			// A failure is no longer reported once an operator has chosen the form, or shards are ruled out anyway.
-			if a := c.backoffs[e.Volume]; a.why != "" && (e.Form != "" || view.Volumes[i].WhyNeverInShards(settings) != "") {
+			// A failure is no longer reported once an operator has chosen the form, the volume takes files again, or shards are ruled out anyway.
+			if a := c.backoffs[e.Volume]; a.why != "" && (e.Form != "" || e.State == volume.StateOpen || view.Volumes[i].WhyNeverInShards(settings) != "") {
 				a.why = ""
 				c.backoffs[e.Volume] = a
 			}

@@ -43,6 +43,8 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 		return "not every dead disk: some data is kept on only one"
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
+	case len(faulty) > disks.Losses() && slices.ContainsFunc(v.Problems, isUnreadable):
+		return "no further disk: too many are out of use already, and some data cannot be read"
 	case len(disks.Members())-len(faulty) < needed:
 		return "no further disk: those that are left can spare none"
 	case len(takingWrites) < needed:

@@ -280,7 +280,7 @@ func rateText(w cluster.ViewWork) string {
 	if w.Rate > 0 {
 		text += fmt.Sprintf(" at %s/s", command.FormatBytes(w.Rate))
 	}
-	if w.Seconds >= 0 {
+	if w.Seconds >= 0 && w.Bytes > 0 {
 		text += ", about " + seconds(w.Seconds)
 	}
 	if w.Waits != "" {

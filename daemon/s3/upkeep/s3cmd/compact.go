@@ -12,10 +12,10 @@ func newCompactCommand() *cobra.Command {
 		Use:   "compact",
 		Short: "Free the disk space of deleted objects now",
 		Long: `Rewrite every volume that contains data of deleted objects, however little, and wait until
-that is done. Without this command, a volume is rewritten once its share of deleted data
-reaches master.garbage_threshold. When an object is deleted, overwritten or encrypted
-again, its old data first stays for the time in s3.garbage_after. This command does not
-remove it earlier.
+that is done. Without this command, a volume is rewritten once nearly all of it is deleted,
+or the space is needed; see master.garbage_threshold. When an object is deleted, overwritten
+or encrypted again, its old data first stays for the time in s3.garbage_after. This command
+does not remove it earlier.
 
 An erasure-coded volume is converted back to full copies when it is rewritten. A volume is
 skipped unless all its copies are in sync, so run this while "weedd status --whole"
