@@ -89,7 +89,7 @@ func (b *balancer) planLocked(view placement.View, settings placement.Settings, 
 // disk. If the plan has no moves, it balances the primaries instead. A move is one change of an entry, so it
 // continues when the leader changes.
 func (t *term) startMoves(view placement.View, now time.Time) {
-	moves, replanned := t.balancer.replanIfDue(view, t.opt.Placement, now)
+	moves, replanned := t.balancer.replanIfDue(view, t.currentSettings(), now)
 	if !replanned || t.moves.isPaused(now) {
 		return
 	}

@@ -269,3 +269,11 @@ func (t *term) isRemovedDisk(v *cluster.View, cat *catalog.Catalog, id volume.No
 	host := hostOf(t.opt.Remembered(id).VolumeHTTP)
 	return !isAlive && (host == "" || host == diskHost(v))
 }
+
+// faultyNodes returns the nodes of the disks that are out of use. h may be nil.
+func faultyNodes(h *cluster.HostDisks) (nodes []volume.NodeID) {
+	for _, d := range h.Faulty() {
+		nodes = append(nodes, d.Node)
+	}
+	return nodes
+}

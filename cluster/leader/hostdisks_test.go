@@ -539,3 +539,27 @@ func TestAHostSurvivesTwoDisksOnlyWhileDataAndMetadataDo(t *testing.T) {
 		l.survives("not every further disk", 2*shortWait)
 	})
 }
+
+func TestAHostThatHasLostTooManyDisksSaysSo(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := survivingTwo(t)
+		for _, h := range l.view().Volumes[0].Entry.InSync {
+			l.setDisk(h.Node, cluster.DiskDead)
+		}
+		l.survives("no further disk: too many are out of use", 2*shortWait)
+	})
+}
+
+func TestABackupWaitsForNoDiskThatTheHostCanSpare(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := survivingTwo(t)
+		for i, id := range []volume.NodeID{"f", "e", "d"} {
+			l.setDisk(id, cluster.DiskDead)
+			l.elect()
+			time.Sleep(shortWait)
+			if unheard := l.inventory().Unheard; len(unheard) > 0 != (i == 2) {
+				t.Errorf("with %d dead disks it waits for %q", i+1, unheard)
+			}
+		}
+	})
+}

@@ -77,7 +77,7 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 	inv := &cluster.Inventory{Cluster: cat.ClusterID(), Ancestors: cat.Ancestors(), Ceiling: cat.Ceiling(), MaxVolume: cat.MaxVolume(),
 		Volumes: []cluster.InventoryVolume{}}
 	// This is read before the volumes. A node that reports in between is then listed, and not silently left out.
-	inv.Unheard = t.topo.Unreported(cat, now)
+	inv.Unheard = t.topo.Unreported(cat, now, spareNodes(t.opt.Disks())...)
 	if metadata := cat.Metadata(); metadata.Opened {
 		inv.Store = metadata.Store // the id of the store of S3's metadata
 	}
@@ -139,6 +139,14 @@ func nextPageIDs(cat *catalog.Catalog, foreign []volume.ID, after volume.ID) []v
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// spareNodes returns the nodes of the faulty disks, if the host is set up to lose that many. The other disks then know all volumes.
+func spareNodes(h *cluster.HostDisks) []volume.NodeID {
+	if nodes := faultyNodes(h); len(nodes) > 0 && len(nodes) <= h.Losses() {
+		return nodes
+	}
+	return nil
 }
 
 // describeForBackup returns the inventory's record of a volume, which may be foreign. It returns false if the

@@ -109,7 +109,7 @@ func (t *term) trackMoves(view placement.View, now time.Time) {
 	if now.Sub(m.checkedAt) < balanceInterval {
 		return
 	}
-	plan, running := t.balancer.currentPlan(view, t.opt.Placement, now), placement.MovesUnderWay(view)
+	plan, running := t.balancer.currentPlan(view, t.currentSettings(), now), placement.MovesUnderWay(view)
 	m.checkedAt, m.spread, m.list = now, plan.Spread, running
 	for _, move := range plan.Moves {
 		begunSincePlan := slices.ContainsFunc(running, func(u cluster.ViewMove) bool { return u.Volume == move.Volume })

@@ -14,9 +14,6 @@ import (
 
 const lossWouldNotFit problemType = "loss-would-not-fit"
 
-// maxReopened is how many volumes of a kind may be open before compacted ones go back into shards instead.
-const maxReopened = 12
-
 // spaceState is what the last survey has found out about garbage.
 type spaceState struct {
 	mu       sync.Mutex

@@ -50,7 +50,7 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 	case len(takingWrites) < needed:
 		return "not every dead disk: a disk is drained, so the loss of another would stop all uploads"
 	case disks.SurvivesTwo:
-		return survivalOfTwo(disks, bearable, min(spareMasters(v, voters), len(takingWrites)-2))
+		return survivalOfTwo(disks, lacking > 0, bearable, min(spareMasters(v, voters), len(takingWrites)-2))
 	case lacking > 0:
 		return fmt.Sprintf("no further disk yet: %s %s copies or shards", volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	case slices.ContainsFunc(v.Summary.Dirs, func(d cluster.ViewDir) bool { return isOnFaultyDisk(v, d.Node) }):
@@ -82,7 +82,7 @@ func doubtOf(disks *cluster.HostDisks) string {
 
 // survivalOfTwo is for a host that is set up to survive the loss of two disks. The data can bear ofData further
 // losses, and uploads and the metadata go on after ofService.
-func survivalOfTwo(disks *cluster.HostDisks, ofData, ofService int) string {
+func survivalOfTwo(disks *cluster.HostDisks, lacksCopies bool, ofData, ofService int) string {
 	faulty, further := len(disks.Faulty()), ""
 	if faulty > 0 {
 		further = "further "
@@ -98,8 +98,10 @@ func survivalOfTwo(disks *cluster.HostDisks, ofData, ofService int) string {
 		return "any two " + further + "disks, not this host"
 	case faulty > 0:
 		return "any one further disk, not this host"
+	case ofData == 1 && lacksCopies:
+		return "any one disk, not yet two: some volumes lack a copy or shards"
 	case ofData == 1:
-		return "any one disk, not yet two: some volumes lack a copy or shards, or have a lower replication; weedd disk survive 2 raises that"
+		return "any one disk, not yet two: some volumes have a lower replication; weedd disk survive 2 raises that"
 	}
 	return "any one disk, not yet two: fewer than five copies of the metadata are up to date and have room"
 }

@@ -209,12 +209,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 		t.cadence.requestSurvey()
 	}
 	survey := t.cadence.beginRound(len(cat.Volumes()), now)
-	settings := t.opt.Placement.WithDefaults()
-	settings.NewTimeout = t.opt.OwnDisks.Stretch(settings.NewTimeout)
-	if code := t.opt.Coding(); code.IdleAfter > 0 && len(code.Collections) == 0 {
-		settings.ReopenBelow = maxReopened
-	}
-	steps := t.rebuilds.deferNewCopies(placement.Reconcile(view, settings), cat, now)
+	steps := t.rebuilds.deferNewCopies(placement.Reconcile(view, t.currentSettings()), cat, now)
 	// These monitors feed weedd status. They run before the steps, which remove the copies that have failed.
 	t.progress.noteFailedCopies(view)
 	t.lostDecisions.update(view, now)
@@ -253,6 +248,14 @@ func (t *term) runRound(cat *catalog.Catalog) {
 	if growing || !t.agenda.SteadyUntil().After(now) { // something is in motion, so rounds go on
 		t.cadence.changedAt = now
 	}
+}
+
+// currentSettings returns Options.Placement with what may change while the master runs.
+func (t *term) currentSettings() placement.Settings {
+	settings, code := t.opt.Placement.WithDefaults(), t.opt.Coding()
+	settings.NewTimeout = t.opt.OwnDisks.Stretch(settings.NewTimeout)
+	settings.AllIntoShards = code.IdleAfter > 0 && len(code.Collections) == 0
+	return settings
 }
 
 // runSurvey begins compactions, conversions and, if mayMove is set, moves. view has all volumes.

@@ -213,9 +213,7 @@ func foreignStrays(cat *catalog.Catalog, observed placement.View) []placement.St
 }
 
 func (t *term) unreportedProblems(v *cluster.View, cat *catalog.Catalog, now time.Time) []cluster.ViewProblem {
-	unreported := slices.DeleteFunc(t.topo.Unreported(cat, now), func(what string) bool { // a faulty disk has better advice than a drain
-		return slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return isOnFaultyDisk(v, n.ID) && strings.HasPrefix(what, n.URL+" ") })
-	})
+	unreported := t.topo.Unreported(cat, now, faultyNodes(v.Disks)...) // a faulty disk has better advice than a drain
 	if len(unreported) == 0 || now.Sub(t.began) < t.opt.Warmup {
 		return nil
 	}

@@ -368,6 +368,8 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 	if evenEnough || b.isBarred(from, to.node) {
 		return nil
 	}
+	// Open volumes leave such a difference, and their shards will even it out.
+	isPassing := b.settings.AllIntoShards && equalizing < 2*b.volumeLimit(from) && imbalance < to.fullnessWith(0)
 	bestBenefit, movableBytes := 0.0, int64(0)
 	copies := from.largestFirst()
 	for i := range copies {
@@ -376,7 +378,7 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 			break
 		}
 		overshoots := c.size > equalizing && !halvesImbalance(c.size, from, to)
-		if c.moved || c.vol.MovedRecently || overshoots {
+		if c.moved || c.vol.MovedRecently || overshoots || isPassing && c.vol.Entry.Coding == nil {
 			continue
 		}
 		movableBytes += c.size

@@ -374,3 +374,19 @@ func TestMovesDoNotWaitForACopyThatWaitsForRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestCopiesThatWillGoIntoShardsMoveOnlyForALargeDifference(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		onSecond      int
+		allIntoShards bool
+		want          string
+	}{{6, false, "1>2 1"}, {6, true, ""}, {0, true, "1>2 3"}} {
+		v := placement.View{Nodes: []placement.Node{stock("a/r0/1", 1000, 0), stock("a/r1/2", 1000, 0)}}
+		stored(&v, 8, 20, 0, "1")
+		stored(&v, c.onSecond, 20, 0, "2")
+		if got := moves(placement.PlanBalance(v, placement.Settings{AllIntoShards: c.allIntoShards})); got != c.want {
+			t.Errorf("%+v: the plan is %q", c, got)
+		}
+	}
+}

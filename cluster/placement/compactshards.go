@@ -71,7 +71,7 @@ func (vol *Volume) anyReport(holders []volume.Holder, is func(*volume.CopyReport
 // hasUnrepairableShards reports whether a copy cannot repair or rebuild shards because others
 // are damaged.
 func (vol *Volume) hasUnrepairableShards() bool {
-	is := func(r *volume.CopyReport) bool { return r.Unrepairable }
+	is := func(r *volume.CopyReport) bool { return r.Unrepairable && r.State != volume.CopyLost } // a dying disk takes all for damaged
 	return vol.anyReport(vol.Entry.InSync, is) || vol.anyReport(vol.Entry.Joining, is)
 }
 

@@ -33,10 +33,13 @@ func (p *planner) shouldReopen(vol *Volume) bool {
 		r.Size <= p.sizeLimit(vol)/4*3 && vol.farFromExpiry() && p.spaceForNewFiles(vol) == spaceAvailable
 }
 
+// maxReopened is how many volumes of a kind may be open before compacted ones go back into shards instead.
+const maxReopened = 12
+
 // goesIntoShardsInstead reports whether enough volumes like vol are open, and vol is worth putting into shards as it is.
 func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
 	spec := vol.Entry.Spec
-	hasEnoughOpen := p.settings.ReopenBelow > 0 && p.open[spec] >= p.settings.ReopenBelow
+	hasEnoughOpen := p.settings.AllIntoShards && p.open[spec] >= maxReopened
 	return hasEnoughOpen && spec.TTL.IsZero() && spec.Placement.Copies() > 1 && vol.size() >= p.sizeLimit(vol)/smallVolumeDivisor
 }
 

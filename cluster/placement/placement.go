@@ -124,14 +124,14 @@ type Stray struct {
 
 // Settings are the operator's limits and timeouts. The zero value means the defaults.
 type Settings struct {
-	VolumeLimit  int64         // bytes of .dat beyond which a volume is full; default 30 GiB
-	RepairAfter  time.Duration // how long a holder may be down before its copy is rebuilt elsewhere; default 10 min
-	NewTimeout   time.Duration // how long a holder of a new volume may be down, or not ready, before the volume is abandoned; default 2 s
-	RepairCopies int           // how many copies one node may rebuild at a time; default 4
-	NoAdopt      bool          // master.adopt is false: SeaweedFS's files are served, but not adopted
-	AdoptWait    time.Duration // how long copies of a foreign volume on other nodes are waited for; default 5 s
-	ReopenBelow  int           // a compacted volume that could go into shards takes new files only while fewer of its spec are open; 0: always
-	Grow         [4]int        // how many writable volumes of one spec to keep, for 1, 2, 3 and more copies; default 7, 6, 3, 1
+	VolumeLimit   int64         // bytes of .dat beyond which a volume is full; default 30 GiB
+	RepairAfter   time.Duration // how long a holder may be down before its copy is rebuilt elsewhere; default 10 min
+	NewTimeout    time.Duration // how long a holder of a new volume may be down, or not ready, before the volume is abandoned; default 2 s
+	RepairCopies  int           // how many copies one node may rebuild at a time; default 4
+	NoAdopt       bool          // master.adopt is false: SeaweedFS's files are served, but not adopted
+	AdoptWait     time.Duration // how long copies of a foreign volume on other nodes are waited for; default 5 s
+	AllIntoShards bool          // volumes go into shards by themselves once they are full
+	Grow          [4]int        // how many writable volumes of one spec to keep, for 1, 2, 3 and more copies; default 7, 6, 3, 1
 }
 
 // WithDefaults fills in what is zero.

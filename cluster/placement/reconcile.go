@@ -111,7 +111,7 @@ type planner struct {
 	strays       map[volume.ID][]Stray
 	waived       []volume.NodeID
 	specHasSpace map[volume.Spec]bool // see specsWithSpace
-	open         map[volume.Spec]int  // counts the open volumes, if Settings.ReopenBelow is set
+	open         map[volume.Spec]int  // counts the open volumes, if Settings.AllIntoShards is set
 	unreported   []volume.NodeID      // nodes that some volume names, that are not waived, and that have not reported everything
 	awaited      []volume.NodeID      // see awaitedNodes
 }
@@ -127,7 +127,7 @@ func newPlanner(v View, settings Settings) *planner {
 		}
 	}
 	p.specHasSpace, p.open = p.specsWithSpace(v), map[volume.Spec]int{}
-	if p.settings.ReopenBelow > 0 {
+	if p.settings.AllIntoShards {
 		p.countOpenVolumes(v)
 	}
 	if slices.ContainsFunc(v.Volumes, func(vol Volume) bool { return !vol.atRest && vol.Entry.Unsure }) {

@@ -286,6 +286,15 @@ func (d *draft) retainedShards() (retained uint32) {
 	return retained
 }
 
+// unassignedShards returns the shards for which the entry names no copy, as after a recovery of the masters.
+func (d *draft) unassignedShards() uint32 {
+	unassigned := d.next.Coding.All()
+	for _, part := range d.next.Coding.Parts {
+		unassigned &^= part.Shards
+	}
+	return unassigned
+}
+
 // reassignShards plans at most one change that gives a new holder to shards which no staying copy has. A copy stays
 // unless it is bad, is leaving, or has been down for long. Its shards then go to a new copy, or else to present
 // holders. Shards that a staying copy has lost go to present holders. A mere move whose target is gone is cancelled.
@@ -317,6 +326,9 @@ func (d *draft) reassignShards() {
 	}
 	if unassigned != 0 {
 		d.addShardHolder(noHolder, unassigned)
+	}
+	if bits.OnesCount32(unassigned) > 1 && !d.hasChanged() { // no node may have them all
+		d.addShardHolder(noHolder, unassigned&-unassigned)
 	}
 }
 
@@ -429,7 +441,7 @@ func (d *draft) chooseNodeForShards(h volume.Holder, shards uint32) (best *candi
 			continue
 		}
 		size := shardLength * int64(bits.OnesCount32(shards))
-		if !d.fitsRebuild(s, size) || !d.survivesWith(holders, parts, s, shards) {
+		if !d.fitsRebuild(s, size) || !d.survivesWith(holders, parts, s, shards, d.unassignedShards()&^shards) {
 			continue
 		}
 		if s.joining >= d.settings.RepairCopies {
@@ -466,12 +478,18 @@ func (d *draft) layoutOf(holders []volume.Holder, parts []uint32) (l *shardLayou
 }
 
 // survivesWith reports whether the shards survive enough losses if the holders have these parts
-// and s, if not nil, has the shards extra. A shard that two of them have is left to one.
-func (d *draft) survivesWith(holders []volume.Holder, parts []uint32, s *candidate, extra uint32) bool {
+// and s, if not nil, has the shards extra. A shard that two of them have is left to one. Each of the shards
+// later counts as if a further node had it.
+func (d *draft) survivesWith(holders []volume.Holder, parts []uint32, s *candidate, extra, later uint32) bool {
 	l, _ := d.layoutOf(holders, parts)
 	if s != nil {
 		l.nodes = append(l.nodes, s)
 		l.parts = append(l.parts, extra)
+	}
+	for shard := range eachShard(later) {
+		further, place := new(candidate), fmt.Sprint("for shard ", shard)
+		further.ID, further.DataCenter = volume.NodeID(place), place
+		l.nodes, l.parts = append(l.nodes, further), append(l.parts, shard)
 	}
 	return l.resolveDuplicates(d.placementOfShards())
 }
@@ -485,7 +503,7 @@ func (d *draft) placementOfShards() volume.Placement {
 }
 
 func (d *draft) survives(holders []volume.Holder, parts []uint32) bool {
-	return d.survivesWith(holders, parts, nil, 0)
+	return d.survivesWith(holders, parts, nil, 0, 0)
 }
 
 // giveShardsToHolders assigns these shards of h to present holders that are in sync, live and staying, and never had
@@ -582,5 +600,5 @@ func (p *planner) mayTakeShardsOf(s *candidate, vol *Volume, h volume.Holder) bo
 	d := p.draftOf(vol)
 	holders, parts := d.partsWithout(h)
 	return !volume.HasNode(holders, s.ID) && p.mayHoldShards(s, vol.Entry) &&
-		d.survivesWith(holders, parts, s, vol.Entry.Coding.Shards(h.Copy))
+		d.survivesWith(holders, parts, s, vol.Entry.Coding.Shards(h.Copy), 0)
 }

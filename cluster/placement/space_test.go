@@ -2,6 +2,7 @@ package placement_test
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"testing"
 	"time"
@@ -184,7 +185,7 @@ func TestDeletionsKeepNoVolumeOutOfShards(t *testing.T) {
 func TestOnlySoManyCompactedVolumesOpenAgain(t *testing.T) {
 	t.Parallel()
 	v := host(500, 500)
-	for range 5 {
+	for range 14 {
 		vol := store(&v, 1, "ab", 0)
 		vol.Entry.Generation = 1
 		for _, c := range vol.Copies {
@@ -192,8 +193,8 @@ func TestOnlySoManyCompactedVolumesOpenAgain(t *testing.T) {
 		}
 	}
 	v.Volumes[0].Entry.State = volume.StateOpen
-	v.Volumes[4].Copies[0].Report.Size = 8 // an emptied one opens in any case
-	if steps := placement.Reconcile(v, placement.Settings{ReopenBelow: 3}); len(steps) != 3 {
+	v.Volumes[13].Copies[0].Report.Size = 8 // an emptied one opens in any case
+	if steps := placement.Reconcile(v, placement.Settings{AllIntoShards: true}); len(steps) != 12 {
 		t.Errorf("%+v", steps)
 	}
 }
@@ -251,5 +252,31 @@ func TestAHostThatSurvivesTwoTakesTheWidestShardsThatFit(t *testing.T) {
 		if got != want {
 			t.Errorf("%d disks: %d data shards, want %d", disks, got, want)
 		}
+	}
+}
+
+// A recovery of the masters leaves such an entry.
+func TestShardsWithoutAHolderGoToSeveralNodes(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "002", "x/r/a", "x/r/b", "x/r/c", "x/r/d", "x/r/e", "x/r/f")
+	w.code.Data, w.code.Parity = 4, 2
+	w.setForm(volume.FormShards)
+	w.want("coded: 1 1 1 1 1 1")
+	v, e := w.view(), *w.entry()
+	vol := &v.Volumes[0]
+	e.InSync = slices.Clone(e.InSync[:4])
+	e.Coding, e.Primary = e.Coding.Of(e.InSync, nil), e.InSync[0].Node
+	vol.Entry, vol.Copies = &e, slices.DeleteFunc(vol.Copies, func(c placement.Copy) bool { return !volume.HasNode(e.InSync, c.Node) })
+	for i := range 2 {
+		steps := placement.Reconcile(v, placement.Settings{})
+		if len(steps) != 1 || len(steps[0].Change.Next.Joining) != i+1 {
+			t.Fatalf("step %d: %+v", i+1, steps)
+		}
+		e = steps[0].Change.Next
+		e.Joining[i].Copy = w.copyID()
+		e.Coding = e.Coding.Named(e.Joining[i].Copy)
+	}
+	if a, b := e.Joining[0], e.Joining[1]; a.Node == b.Node || bits.OnesCount32(e.Coding.Shards(a.Copy)^e.Coding.Shards(b.Copy)) != 2 {
+		t.Errorf("the entry is %+v, with %+v", e, e.Coding)
 	}
 }

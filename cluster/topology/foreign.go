@@ -91,13 +91,14 @@ func (m *Map) ExpectForeign(ids []volume.NodeID) {
 // Unreported lists the nodes that have not reported all their volumes in this term, each with the reason. While there
 // are any, an unknown volume may be on one of them. What a node reported before it went down counts. A node that is
 // down is not waited for if it is drained, replaced or declared lost, or has announced that it has no foreign volumes.
-func (m *Map) Unreported(cat *catalog.Catalog, now time.Time) (out []string) {
+// The nodes in except are left out.
+func (m *Map) Unreported(cat *catalog.Catalog, now time.Time, except ...volume.NodeID) (out []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.useCatalogLocked(cat)
 	for id, n := range m.nodes {
 		mayHaveVolumes := len(n.named) > 0 || n.expected || n.info.Roles&cluster.RoleVolume != 0 || n.hadStream
-		if !mayHaveVolumes {
+		if !mayHaveVolumes || slices.Contains(except, id) {
 			continue
 		}
 		drain, alive := Draining(cat, id), m.trackAliveLocked(n, now)

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/base/vfs"
@@ -182,4 +184,31 @@ func lackDescriptor(fs *faultfs.FS, n int) (hit func() bool) {
 		return nil
 	})
 	return func() bool { fs.SetFault(nil); return seen.Load() > int64(n) }
+}
+
+func TestABusyHardDiskGetsATestWriteOnlyOnceItsSyncsStop(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fs := faultfs.New(1)
+		d := openDirs(t, fs, 0, "/d")[0]
+		d.recordCondition(&condition{})
+		d.Writes.NoteSync(seekTime)
+		fs.SetFault(func(op faultfs.Op) error {
+			if op.Kind == faultfs.Write {
+				return syscall.EIO
+			}
+			return nil
+		})
+		for range 3 {
+			d.Writes.NoteSuccess()
+			if c := d.check(); c.fence != nil {
+				t.Fatalf("it got a test write: %v", c.fence)
+			}
+		}
+		time.Sleep(CheckEvery)
+		if c := d.check(); c.fence == nil {
+			t.Error("it got no test write")
+		}
+		must(t, d.Close())
+	})
 }
