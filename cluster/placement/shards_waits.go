@@ -54,15 +54,17 @@ func (p *planner) shardsToRebuild(vol *Volume) (copies int, bytes int64) {
 	missing := d.missingShards()
 	for _, h := range slices.Concat(d.next.Joining, d.next.InSync) {
 		part := d.next.Coding.Shards(h.Copy) & missing
-		awaited := slices.Contains(d.next.InSync, h) && !p.isAlive(h) && !p.isOverdue(h)
+		r := vol.exactReport(h)
+		awaited := slices.Contains(d.next.InSync, h) && (!p.isAlive(h) || p.byID[h.Node].IsUnheard()) && !p.isOverdue(h)
 		if part == 0 || awaited {
 			continue
 		}
 		copies++
-		bytes += vol.shardLength() * int64(bits.OnesCount32(part))
-		if r := vol.exactReport(h); r != nil {
-			bytes -= min(r.Receiving, vol.shardLength()*int64(bits.OnesCount32(part)))
+		lacking, arrived := part, int64(0)
+		if r != nil && !d.partNeedsReplacement(h) { // a copy has its shards some time before it is in sync
+			lacking, arrived = part&^r.Shards.Here, r.Receiving
 		}
+		bytes += max(vol.shardLength()*int64(bits.OnesCount32(lacking))-arrived, 0)
 		missing &^= part // a shard counts only once
 	}
 	return copies, bytes

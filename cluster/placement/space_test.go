@@ -280,3 +280,16 @@ func TestShardsWithoutAHolderGoToSeveralNodes(t *testing.T) {
 		t.Errorf("the entry is %+v, with %+v", e, e.Coding)
 	}
 }
+
+func TestShardsThatHaveArrivedAreNoLongerLeftToRebuild(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c")
+	w.code.Data, w.code.Parity = 4, 2
+	w.setForm(volume.FormShards)
+	w.want("coded: 2 2 2")
+	v, e := w.view(), *w.entry()
+	e.InSync, e.Joining, v.Volumes[0].Entry = e.InSync[:2], e.InSync[2:], &e
+	if left := placement.OutstandingRepairs(v, placement.Settings{}); left.Copies != 1 || left.Bytes != 0 {
+		t.Errorf("%+v is left", left)
+	}
+}
