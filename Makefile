@@ -234,7 +234,7 @@ bench: build ## measure file ids against a bare HTTP server, in turns; BENCH="-o
 	$(GO) run -tags e2e ./daemon/tests/bench -weedd ./weedd $(BENCH)
 
 # The benchmark makes its networks inside a namespace of its own.
-figures: build ## measure S3 on three hosts with TLS, beside E2E_MINIO and E2E_GARAGE; FIGURES='-rows PUT' selects some, FIGURES='-bench BenchmarkDisks' one host with disks, '-bench HardDisks' modelled hard disks, and '-bench Clients' backup programs
+figures: build ## measure S3 on three hosts with TLS, beside E2E_MINIO and E2E_GARAGE; FIGURES='-rows PUT' selects some, FIGURES='-bench BenchmarkDisks' one host with disks, '-bench HardDisks' modelled hard disks, '-bench Writes' write amplification, and '-bench Clients' backup programs
 	$(GO) test -tags e2e -v -timeout 1h -run - -bench Figures -benchtime 1x \
 		-exec 'unshare --net --mount $(if $(filter 0,$(shell id -u)),,--map-root-user)' ./daemon/tests/bench -weedd $(CURDIR)/weedd $(FIGURES)
 

@@ -62,11 +62,14 @@ type disks struct {
 }
 
 // mountDisks mounts new disks until the benchmark ends. Their images bypass the page cache, which would have each byte twice.
-func mountDisks(b *testing.B, count int) *disks {
+func mountDisks(b *testing.B, count int) *disks { return mountDisksOf(b, count, "8G", "") }
+
+// mountDisksOf is mountDisks with a size, and with options for mkfs.ext4.
+func mountDisksOf(b *testing.B, count int, size, options string) *disks {
 	d := &disks{dir: scratchDir(b, *keptDir), count: count}
 	for i := range count {
 		path := filepath.Join(d.dir, fmt.Sprint("disk", i+1))
-		must(b, sh(nil, `mkdir "$1"; truncate --size 8G "$1.img"; mkfs.ext4 -q -E lazy_itable_init=0,lazy_journal_init=0 "$1.img"; mount -o loop "$1.img" "$1"`, path))
+		must(b, sh(nil, `mkdir "$1"; truncate --size "$2" "$1.img"; mkfs.ext4 -q $3 -E lazy_itable_init=0,lazy_journal_init=0 "$1.img"; mount -o loop "$1.img" "$1"`, path, size, options))
 		b.Cleanup(func() { must(b, sh(nil, `umount --lazy "$1"`, path)) }) // killed processes may not be gone yet
 		must(b, sh(nil, `losetup --direct-io=on "$(findmnt --noheadings --output SOURCE "$1")"`, path))
 	}
@@ -209,18 +212,27 @@ func sendEach(ctx context.Context, b *testing.B, p *process, l *lane) {
 
 // requests returns how many reads and writes the disks have got.
 func (d *disks) requests(b *testing.B) (sum int64) {
+	const reads, writes = 0, 4
 	for i := range d.count {
-		info, err := os.Stat(filepath.Join(d.dir, fmt.Sprint("disk", i+1)))
-		must(b, err)
-		device := info.Sys().(*syscall.Stat_t).Dev
-		text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
-		must(b, err)
-		var reads, writes, other int64 // see the kernel's Documentation/block/stat.rst
-		_, err = fmt.Sscan(string(text), &reads, &other, &other, &other, &writes)
-		must(b, err)
-		sum += reads + writes
+		stat := d.stat(b, i)
+		sum += stat[reads] + stat[writes]
 	}
 	return sum
+}
+
+// stat returns the counters of a disk, which the kernel's Documentation/block/stat.rst lists.
+func (d *disks) stat(b *testing.B, i int) (counters []int64) {
+	info, err := os.Stat(filepath.Join(d.dir, fmt.Sprint("disk", i+1)))
+	must(b, err)
+	device := info.Sys().(*syscall.Stat_t).Dev
+	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
+	must(b, err)
+	for field := range strings.FieldsSeq(string(text)) {
+		n, err := strconv.ParseInt(field, 10, 64)
+		must(b, err)
+		counters = append(counters, n)
+	}
+	return counters
 }
 
 // sumOfMembers adds up the lines "name: number" in the files of /proc/PID that match a pattern, for all processes of a server.

@@ -21,7 +21,7 @@ import (
 
 var (
 	hardClients = flag.Int("hard-clients", 8, "clients of BenchmarkHardDisks")
-	hardTurn    = flag.Duration("hard-turn", 15*time.Second, "how long they begin new uploads")
+	hardTurn    = flag.Duration("hard-turn", 25*time.Second, "how long they begin new uploads")
 )
 
 const (
@@ -41,13 +41,22 @@ func BenchmarkHardDisks(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			fmt.Printf("\nobjects of 16 MiB, %d at once, on four disks with 1/%v of the usual speed\n", *hardClients, slower)
 			for _, with := range programs {
-				b.Run(with.name, func(b *testing.B) { transferOnHardDisks(ctx, b, with, slower) })
+				b.Run(with.name, func(b *testing.B) { transferOnHardDisks(ctx, b, mountHardDisks(b, 4), with, slower) })
 			}
 		})
 	}
-	for _, form := range []string{"copies", "shards"} {
-		b.Run("rebuild/"+form, func(b *testing.B) { rebuildOnHardDisks(ctx, b, programs[0], form == "shards") })
+	for _, losses := range []string{"1", "2"} {
+		b.Run("survive/"+losses, func(b *testing.B) {
+			const slower = 4 // so that the disks are the limit
+			fmt.Printf("\nthe same on six disks with 1/%d of the usual speed, and disks_survive = %s\n", slower, losses)
+			d := mountHardDisks(b, 6)
+			d.env = []string{"WEEDD_DISKS_SURVIVE=" + losses}
+			transferOnHardDisks(ctx, b, d, programs[0], slower)
+		})
 	}
+	b.Run("rebuild/copies", func(b *testing.B) { rebuildOnHardDisks(ctx, b, programs[0], 4, false) })
+	b.Run("rebuild/shards", func(b *testing.B) { rebuildOnHardDisks(ctx, b, programs[0], 6, true) })
+	b.Run("start", func(b *testing.B) { startOnHardDisks(ctx, b, programs[0]) })
 }
 
 // hardDisks are disks whose images are as slow as their models. Those take no time at first.
@@ -58,7 +67,7 @@ type hardDisks struct {
 
 func mountHardDisks(b *testing.B, count int) *hardDisks {
 	d := &hardDisks{disks: &disks{dir: scratchDir(b, *keptDir), count: count}}
-	must(b, sh(nil, `mkdir "$1/images"; mount -t tmpfs none "$1/images"`, d.dir))
+	must(b, sh(nil, `mkdir "$1/images"; mount -t tmpfs -o size=75% none "$1/images"`, d.dir))
 	b.Cleanup(func() { must(b, sh(nil, `umount --lazy "$1/images"`, d.dir)) })
 	for i := range count {
 		d.mountBlank(b, d.path(i))
@@ -122,8 +131,7 @@ func (d *hardDisks) dropCaches() {
 	}
 }
 
-func transferOnHardDisks(ctx context.Context, b *testing.B, with program, slower float64) {
-	d := mountHardDisks(b, 4)
+func transferOnHardDisks(ctx context.Context, b *testing.B, d *hardDisks, with program, slower float64) {
 	c := d.start(ctx, b, with).nodes
 	d.setSlower(1)
 	must(b, c.storeObjects(ctx, b.Logf, "first", backupObject, 2**hardClients)) // a new store makes its first files

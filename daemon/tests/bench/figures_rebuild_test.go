@@ -3,12 +3,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,11 +23,11 @@ import (
 	"weedd/volume/base/vfs/harddisk"
 )
 
-var rebuiltObjects = flag.Int("rebuilt-objects", 192, "objects of 16 MiB in the store whose disks BenchmarkHardDisks replaces")
+var rebuiltObjects = flag.Int("rebuilt-objects", 128, "objects of 16 MiB in the store whose disks BenchmarkHardDisks replaces")
 
 const (
 	// rebuildSlower slows the disks of a rebuild down, so that they and not two processors are the limit.
-	rebuildSlower = 2
+	rebuildSlower = 5
 	smallObjects  = 2000
 )
 
@@ -56,12 +58,12 @@ func (p *process) awaitView(ctx context.Context, b *testing.B, what string, is f
 	}))
 }
 
-// rebuildOnHardDisks replaces one of four disks while clients are idle, and another under as much load as they can make.
-func rebuildOnHardDisks(ctx context.Context, b *testing.B, weedd program, inShards bool) {
-	d := mountHardDisks(b, 4)
-	d.env = []string{"WEEDD_MASTER_VOLUME_SIZE_LIMIT=768MiB", "WEEDD_MASTER_WRITABLE_VOLUMES=4", "WEEDD_MASTER_BALANCE=off"}
+// rebuildOnHardDisks replaces a disk while clients are idle, and another under as much load as they can make.
+func rebuildOnHardDisks(ctx context.Context, b *testing.B, weedd program, count int, inShards bool) {
+	d := mountHardDisks(b, count)
+	d.env = []string{"WEEDD_MASTER_WRITABLE_VOLUMES=2", "WEEDD_DISKS_SURVIVE=1", "WEEDD_MASTER_BALANCE=off"}
 	d.stores++
-	c := d.startAt(ctx, b, weedd, filepath.Join(d.dir, "disk{1...4}")).nodes
+	c := d.startAt(ctx, b, weedd, filepath.Join(d.dir, fmt.Sprintf("disk{1...%d}", d.count))).nodes
 	must(b, c.storeObjects(ctx, b.Logf, keysPrefix, s3Small, smallObjects))
 	d.setSlower(1) // so that it stores blobs as on hard disks
 	must(b, c.storeObjects(ctx, b.Logf, packsPrefix, backupObject, *rebuiltObjects))
@@ -74,7 +76,7 @@ func rebuildOnHardDisks(ctx context.Context, b *testing.B, weedd program, inShar
 			return v.Coding.Coded.Volumes > 0 && v.Coding.Waiting+len(v.Coding.Into) == 0
 		})
 	}
-	fmt.Printf("\nrebuild of one of four disks with %.0f MB/s, in shards: %t\n", harddisk.Rate/rebuildSlower/1e6, inShards)
+	fmt.Printf("\nrebuild of one of %d disks with %.0f MB/s, in shards: %t\n", d.count, harddisk.Rate/rebuildSlower/1e6, inShards)
 	for i, clients := range []int{0, *hardClients} {
 		c[0].weedd(ctx, b, "status", "--whole", "--wait", "10m")
 		d.setSlower(0)
@@ -117,21 +119,35 @@ func watchRebuild(ctx context.Context, b *testing.B, c cluster, clients int) {
 			return nil
 		})
 	}
-	began, all := time.Now(), v.Repair.Bytes
-	var promisedEnd time.Time
+	began := time.Now()
+	var samples []rebuildSample
 	for ; v.Leader.ID == "" || v.Repair.Copies > 0; v = c[0].view(ctx) {
-		all = max(all, v.Repair.Bytes)
-		if promisedEnd.IsZero() && v.Repair.Bytes <= all/10*9 && v.Repair.Seconds > 0 {
-			promisedEnd = time.Now().Add(time.Duration(v.Repair.Seconds) * time.Second)
-		}
-		if !pace.Sleep(ctx, time.Second) {
+		samples = append(samples, rebuildSample{time.Since(began).Seconds(), v.Repair})
+		if !pace.Sleep(ctx, time.Second/2) {
 			break
 		}
 	}
-	took := time.Since(began)
+	took := time.Since(began).Seconds()
+	samples = append(samples, rebuildSample{at: took})
 	stop()
 	must(b, loads.Wait())
-	rate := float64(all) / took.Seconds()
-	fmt.Printf("  %d clients: %.1f GB in %.0f s, %.0f MB/s, %.0f %% of the disk's rate; after a tenth the status said %.0f s; small reads take %.0f ms, and one in 100 %.0f\n",
-		clients, float64(all)/1e9, took.Seconds(), rate/1e6, 100*rate*rebuildSlower/harddisk.Rate, promisedEnd.Sub(began).Seconds(), reads.Summary().P50, reads.Summary().P99)
+	all := slices.MaxFunc(samples, func(a, b rebuildSample) int { return cmp.Compare(a.left.Bytes, b.left.Bytes) })
+	reached := func(tenths int64) rebuildSample {
+		hasReached := func(s rebuildSample) bool { return s.at > all.at && s.left.Bytes <= all.left.Bytes/10*(10-tenths) }
+		return samples[slices.IndexFunc(samples, hasReached)]
+	}
+	from, to := reached(1), reached(9)
+	percent := func(bytes int64, seconds float64) float64 {
+		return 100 * float64(bytes) / seconds * rebuildSlower / harddisk.Rate
+	}
+	fmt.Printf("  %d clients: %.1f GB in %.0f s, at %.0f %% of the disk's rate, and %.0f %% without the first and last tenth; after a tenth the status said %d s for %.0f\n",
+		clients, float64(all.left.Bytes)/1e9, took, percent(all.left.Bytes, took), percent(from.left.Bytes-to.left.Bytes, to.at-from.at), from.left.Seconds, took-from.at)
+	if clients > 0 {
+		fmt.Printf("    small reads take %.0f ms, and one in 100 %.0f\n", reads.Summary().P50, reads.Summary().P99)
+	}
+}
+
+type rebuildSample struct {
+	at   float64 // seconds
+	left weeddcluster.ViewWork
 }
