@@ -155,5 +155,5 @@ func explainNoPlace(err error) error {
 	if !errors.Is(err, errNoPlace) || errors.Is(err, volume.ErrNoSpace) {
 		return err
 	}
-	return fmt.Errorf("%w: master.require_two_copies is set, and %v", volume.ErrUnavailable, err)
+	return fmt.Errorf("%w: %v; master.require_two_copies, the default on a host with disks, forbids a single copy", volume.ErrUnavailable, err)
 }

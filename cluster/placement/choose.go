@@ -122,8 +122,8 @@ func (c *candidates) countVolume(vol *Volume) {
 				continue
 			}
 			s.copies++
-			// A joining copy is no work for its node while it waits for a rewrite, or has failed.
-			if joins := i == 1; joins && !vol.hasUnrepairableShards() && !vol.isBad(h) {
+			// A joining copy is no work for its node while it waits for a rewrite or for more shards, or has failed.
+			if joins := i == 1; joins && !vol.hasUnrepairableShards() && !c.hasTooFewShards(vol) && !vol.isBad(h) {
 				s.joining++
 				s.incoming += vol.bytesToArrive(h)
 			}

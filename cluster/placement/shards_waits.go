@@ -11,10 +11,10 @@ import (
 )
 
 // shardsNeedNothing reports whether a volume in shards needs no change: no conversion is under way, no copy is
-// joining, and every copy in sync is up, stays and has all its shards.
+// joining, each shard has a holder, and every copy in sync is up, stays and has all its shards.
 func (p *planner) shardsNeedNothing(vol *Volume) bool {
 	e, d := vol.Entry, &draft{planner: p, vol: vol, next: *vol.Entry}
-	return e.Coding.Stage == volume.CodingDone && len(e.Joining) == 0 && !slices.ContainsFunc(e.InSync, func(h volume.Holder) bool {
+	return e.Coding.Stage == volume.CodingDone && len(e.Joining) == 0 && d.unassignedShards() == 0 && !slices.ContainsFunc(e.InSync, func(h volume.Holder) bool {
 		return !p.isAlive(h) || d.partNeedsReplacement(h) || d.lostShards(h) != 0
 	})
 }
@@ -107,6 +107,28 @@ func (p *planner) whyShardsStuck(vol *Volume) string {
 		"add a node, or return to whole copies with weedd code --undo %d", volume.ShardNumbers(unassigned), vol.Entry.Volume)
 }
 
+// hasTooFewShards reports whether vol is in shards, and the nodes that are alive have neither enough of them nor a whole copy.
+func (c *candidates) hasTooFewShards(vol *Volume) bool {
+	e := vol.Entry
+	if e.Coding == nil || e.Coding.Stage != volume.CodingDone {
+		return false
+	}
+	var available uint32
+	for _, h := range slices.Concat(e.InSync, e.Joining) {
+		switch r := vol.exactReport(h); {
+		case !c.isAlive(h):
+		case r == nil && slices.Contains(e.InSync, h): // it has yet to say so
+			available |= e.Coding.Shards(h.Copy)
+		case r == nil:
+		case r.Whole > 0:
+			return false
+		default:
+			available |= r.Shards.Here
+		}
+	}
+	return bits.OnesCount32(available) < e.Coding.Data
+}
+
 // shardWaitReasons says what a volume in shards waits for.
 func (p *planner) shardWaitReasons(vol *Volume) (out []string) {
 	addf := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
@@ -130,8 +152,13 @@ func (p *planner) shardWaitReasons(vol *Volume) (out []string) {
 			addf("node %s is creating the shards %v", h.Node, volume.ShardNumbers(part&^has))
 		}
 	}
-	if why := p.whyShardsStuck(vol); why != "" {
+	switch why, unassigned := p.whyShardsStuck(vol), d.unassignedShards(); {
+	case p.hasTooFewShards(vol):
+		addf("fewer than %d of its shards are available, so nothing can be rebuilt until another comes back", c.Data)
+	case why != "":
 		addf("%s", why)
+	case unassigned != 0 && c.Stage == volume.CodingDone:
+		addf("the shards %v are rebuilt once a node has finished other copies", volume.ShardNumbers(unassigned))
 	}
 	if len(out) == 0 {
 		addf(NothingToDo)

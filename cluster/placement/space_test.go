@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -291,5 +292,36 @@ func TestShardsThatHaveArrivedAreNoLongerLeftToRebuild(t *testing.T) {
 	e.InSync, e.Joining, v.Volumes[0].Entry = e.InSync[:2], e.InSync[2:], &e
 	if left := placement.OutstandingRepairs(v, placement.Settings{}); left.Copies != 1 || left.Bytes != 0 {
 		t.Errorf("%+v is left", left)
+	}
+}
+
+func TestAVolumeWithTooFewShardsSaysSoAndHoldsUpNoRebuild(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "002", "x/r/a", "x/r/b", "x/r/c", "x/r/d", "x/r/e", "x/r/f")
+	w.code.Data, w.code.Parity = 4, 2
+	w.setForm(volume.FormShards)
+	w.want("coded: 1 1 1 1 1 1")
+	// left returns the volume with so many of its shards. The other nodes have yet to build theirs, or to be chosen.
+	left := func(id volume.ID, shards int, othersJoin bool) placement.Volume {
+		vol, e := w.view().Volumes[0], *w.entry()
+		e.Volume, e.InSync, e.Primary = id, e.InSync[:shards:shards], e.InSync[0].Node
+		if othersJoin {
+			e.Joining = w.entry().InSync[shards:]
+		}
+		e.Coding = e.Coding.Of(e.InSync, e.Joining)
+		vol.Entry, vol.Copies = &e, slices.DeleteFunc(vol.Copies, func(c placement.Copy) bool { return !volume.HasNode(e.InSync, c.Node) })
+		return vol
+	}
+	v, settings := placement.View{Nodes: w.nodes, Volumes: []placement.Volume{left(1, 3, true), left(2, 5, false)}}, placement.Settings{RepairCopies: 1}
+	if steps := placement.Reconcile(v, settings); len(steps) != 1 || steps[0].Volume != 2 {
+		t.Errorf("the steps are %+v", steps)
+	}
+	v.Volumes[0], v.Volumes[1] = left(1, 4, true), left(2, 5, false) // now it can be rebuilt, and comes first
+	if x, _ := placement.Explain(v, settings, 2); !strings.Contains(fmt.Sprint(x.Waits), "once a node has finished") {
+		t.Errorf("the second waits for %q", x.Waits)
+	}
+	v.Volumes[0] = left(1, 3, true)
+	if x, _ := placement.Explain(v, settings, 1); !strings.Contains(fmt.Sprint(x.Waits), "fewer than 4 of its shards") {
+		t.Errorf("it waits for %q", x.Waits)
 	}
 }

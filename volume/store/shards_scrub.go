@@ -95,6 +95,9 @@ func (s *scrubPass) checkShardBlock(ctx context.Context, set *reader.Shards, sha
 	if !d.Repaired && s.v.coder.shards.Load() != set { // the repair failed because the shards were replaced
 		return errShardsChanged
 	}
+	if err := s.v.dir.CheckPresent(); err != nil { // a disk that has died is no damage of these shards
+		return err
+	}
 	s.Found(d)
 	return nil
 }

@@ -89,7 +89,7 @@ func checkRoomToSurviveTwo(v cluster.View) error {
 			room, roomForShards = room+free, roomForShards+min(held[n.ID]+free, share)
 		}
 	}
-	const advice = "add a disk, delete objects, or run weedd s3 compact"
+	const advice = "add a disk, or delete objects"
 	switch lacking := share*cluster.DisksToSurviveTwo - roomForShards; {
 	case room < needed:
 		return fmt.Errorf("the further copies take %s, and the disks have room for %s; %s", command.FormatBytes(needed), command.FormatBytes(room), advice)
