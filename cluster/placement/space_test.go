@@ -256,13 +256,18 @@ func TestAHostThatSurvivesTwoTakesTheWidestShardsThatFit(t *testing.T) {
 	}
 }
 
-// A recovery of the masters leaves such an entry.
-func TestShardsWithoutAHolderGoToSeveralNodes(t *testing.T) {
-	t.Parallel()
+func oneShardOnEachOfSix(t *testing.T) *world {
 	w := newWorld(t, "002", "x/r/a", "x/r/b", "x/r/c", "x/r/d", "x/r/e", "x/r/f")
 	w.code.Data, w.code.Parity = 4, 2
 	w.setForm(volume.FormShards)
 	w.want("coded: 1 1 1 1 1 1")
+	return w
+}
+
+// A recovery of the masters leaves such an entry.
+func TestShardsWithoutAHolderGoToSeveralNodes(t *testing.T) {
+	t.Parallel()
+	w := oneShardOnEachOfSix(t)
 	v, e := w.view(), *w.entry()
 	vol := &v.Volumes[0]
 	e.InSync = slices.Clone(e.InSync[:4])
@@ -297,10 +302,7 @@ func TestShardsThatHaveArrivedAreNoLongerLeftToRebuild(t *testing.T) {
 
 func TestAVolumeWithTooFewShardsSaysSoAndHoldsUpNoRebuild(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, "002", "x/r/a", "x/r/b", "x/r/c", "x/r/d", "x/r/e", "x/r/f")
-	w.code.Data, w.code.Parity = 4, 2
-	w.setForm(volume.FormShards)
-	w.want("coded: 1 1 1 1 1 1")
+	w := oneShardOnEachOfSix(t)
 	// left returns the volume with so many of its shards. The other nodes have yet to build theirs, or to be chosen.
 	left := func(id volume.ID, shards int, othersJoin bool) placement.Volume {
 		vol, e := w.view().Volumes[0], *w.entry()

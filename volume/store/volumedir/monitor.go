@@ -183,7 +183,7 @@ func (d *Dir) preallocatedByOthers(own vfs.Space) (n uint64) {
 
 // probeLocked tests whether d accepts writes. An idle, healthy disk gets a real write only every
 // IdleProbeEvery. In between, the probe file is only opened for writing, which a read-only file system
-// refuses.
+// refuses. A hard disk that has just synced a volume gets no test.
 func (d *Dir) probeLocked() error {
 	inUse := d.opts.InUse == nil || d.opts.InUse(d.Path)
 	was := d.latest.Load()
