@@ -119,7 +119,8 @@ func (d *Daemon) openVolume() (err error) {
 	}
 	v.store, err = store.Open(store.Options{
 		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: cmp.Or(d.opts.MinFree, minFree), MaxOpen: cmp.Or(d.opts.VolumeFiles, d.conns.VolumeFiles()),
-		Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, RemoteShards: v.remoteShards.RemoteShards, Log: d.log, Now: d.clock.Now,
+		Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, RemoteShards: v.remoteShards.RemoteShards, AllShards: v.remoteShards.AllShards,
+		Log: d.log, Now: d.clock.Now,
 		Headroom: d.headroomOfMetadata(),
 	})
 	if err != nil {

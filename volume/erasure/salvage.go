@@ -24,6 +24,9 @@ var errTooFew = errors.New("too few shards can be used")
 type Salvage struct {
 	File *File
 	Skip uint32 // shards that are not asked, a bit for each
+	// LeftOver reads from copies that the volume no longer lists. It is asked for the checked blocks of shards that are
+	// skipped or damaged, and need not respond. It may be nil.
+	LeftOver Remote
 }
 
 // ReadAt implements io.ReaderAt, for bytes of .dat.
@@ -90,9 +93,18 @@ func (s Salvage) read(p []byte, shard int, at int64, check bool) error {
 	return s.File.reconstruct(p, shard, at, shards)
 }
 
-// tryShard reads from one shard, and reports whether the bytes can be used. A shard that is skipped or
-// damaged cannot. The error says that the shard could not be asked, so it may still have good bytes.
+// tryShard is tryHolder, and then asks the copies that are left over.
 func (s Salvage) tryShard(p []byte, shard int, at int64, check bool) (ok bool, err error) {
+	ok, err = s.tryHolder(p, shard, at, check)
+	if ok || err != nil || !check || s.LeftOver == nil {
+		return ok, err
+	}
+	return s.LeftOver.ReadShard(s.File.ctx, p, shard, at, check) == nil, nil
+}
+
+// tryHolder reads from one shard, and reports whether the bytes can be used. A shard that is skipped or
+// damaged cannot. The error says that the shard could not be asked, so it may still have good bytes.
+func (s Salvage) tryHolder(p []byte, shard int, at int64, check bool) (ok bool, err error) {
 	switch f := s.File; {
 	case s.Skip>>shard&1 == 1:
 		return false, nil

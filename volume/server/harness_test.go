@@ -152,7 +152,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 		dirs = append(dirs, store.Dir{Path: "/data2", Max: 100, Init: true})
 	}
 	far := new(holders.Elsewhere)
-	disk, err := store.Open(store.Options{FS: fs, Dirs: dirs, Ledger: ledger, MinFree: minFree, Small: c.block, RemoteShards: far.RemoteShards, Log: log, Now: time.Now})
+	disk, err := store.Open(store.Options{FS: fs, Dirs: dirs, Ledger: ledger, MinFree: minFree, Small: c.block, RemoteShards: far.RemoteShards, AllShards: far.AllShards, Log: log, Now: time.Now})
 	if err != nil {
 		c.t.Fatalf("open store of %s: %v", id, err)
 	}

@@ -242,9 +242,22 @@ func (s *Server) FetchHere(id volume.ID, p holders.RecordRef) ([]byte, error) {
 }
 
 // ShardsHere responds to another holder's request for the state of this node's copy, a piece of a shard, the
-// seed for a new copy, or rows of the index. It uses only what is on this node.
-func (s *Server) ShardsHere(req holders.ShardRequest) (a holders.ShardResponse, err error) {
+// seed for a new copy, or rows of the index. It uses only what is on this node. A piece of a shard may come
+// from a copy beside the one that is served, as after a disk was moved here.
+func (s *Server) ShardsHere(req holders.ShardRequest) (holders.ShardResponse, error) {
 	s.throttle.NoteTransfer()
+	a, err := s.shardsOfServedCopy(req)
+	if err == nil || req.Kind != holders.RequestShard {
+		return a, err
+	}
+	p := make([]byte, req.Length)
+	if s.holders.ReadShardBeside(req, p) {
+		return holders.ShardResponse{Bytes: p}, nil
+	}
+	return a, err
+}
+
+func (s *Server) shardsOfServedCopy(req holders.ShardRequest) (a holders.ShardResponse, err error) {
 	r, err := s.volumes.requireCopy(req.Volume)
 	if err != nil {
 		return a, err

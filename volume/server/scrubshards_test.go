@@ -64,6 +64,18 @@ func TestABadShardIsMendedFromALeftOverCopy(t *testing.T) {
 			w.complete()
 			w.halt("c")
 		}},
+		{"the same shard beside another copy of another node", "d", func(w *shardWorld) {
+			w.moveWithin("b")
+			w.complete()
+			w.takeOver("b", "d")
+			w.complete()
+			w.halt("c")
+			v, err := w.node("b").disk.Volume(w.id)
+			if err != nil {
+				w.t.Fatal(err)
+			}
+			w.node("b").flipAt(w.t, v.Dir()+"/7.ec02", 5000)
+		}},
 		{"other shards of a failed copy", "b", func(w *shardWorld) {
 			w.node("c").fs.SetFault(func(op faultfs.Op) error {
 				if op.Kind == faultfs.Sync && strings.HasSuffix(op.Path, "7.dat") {

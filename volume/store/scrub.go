@@ -10,7 +10,6 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/iolock"
 	"weedd/volume/base/vfs"
-	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/reader"
@@ -28,11 +27,9 @@ type ScrubOptions struct {
 	// repaired.
 	Repair func(ctx context.Context, offset, length int64) ([]byte, error)
 	// Rows is SeedRows of another copy; nil if there is none.
-	Rows func(ctx context.Context, p []byte, at int64) (int, error)
-	// AllShards reads the shards of all other copies, also of those that are left over. It may be nil.
-	AllShards erasure.Remote
-	Found     func(Damage) // called for each damage found; must not be nil
-	Read      func(n int64)
+	Rows  func(ctx context.Context, p []byte, at int64) (int, error)
+	Found func(Damage) // called for each damage found; must not be nil
+	Read  func(n int64)
 }
 
 func (o ScrubOptions) newThrottle() *throttle {

@@ -136,6 +136,21 @@ func (s *sharded) rewrite(t *testing.T, gone uint32) *Volume {
 	return s.copies[0]
 }
 
+// Two of six shards are given up and a third is damaged, but a copy that the volume no longer lists has the two.
+func TestALeftOverCopySavesTheFilesOfARewrite(t *testing.T) {
+	t.Parallel()
+	const gone = 0b100100
+	s := newSharded(t, 0b001001, 0b010010, gone)
+	s.spoil(t, s.offset(3)+100)
+	s.away[2] = true
+	for _, v := range s.copies[:2] {
+		v.opts.AllShards = func(volume.ID) erasure.Remote { return &holders{copies: s.copies[2:]} }
+	}
+	if lost := s.unreadable(t, s.rewrite(t, gone)); len(lost) > 0 {
+		t.Errorf("the files %v are lost", lost)
+	}
+}
+
 func noShardsOn(fs *faultfs.FS) error {
 	names, err := fs.ReadDir("/d")
 	for _, name := range names {

@@ -40,6 +40,9 @@ func newRewriter(v *Volume, skip uint32) (*rewriter, error) {
 		return nil, fmt.Errorf("%w: the index of what is in shards differs from what was written; the next scrub repairs it", volume.ErrCorrupt)
 	}
 	r := &rewriter{v: v, prefix: set, shards: erasure.Salvage{File: set.WithRemote(context.Background()), Skip: skip}}
+	if v.opts.AllShards != nil {
+		r.shards.LeftOver = v.opts.AllShards(v.id)
+	}
 	r.walker = format.Walker{F: r, Version: needle.V3, Size: set.End()}
 	return r, nil
 }

@@ -91,7 +91,7 @@ func (s *scrubPass) checkShardBlock(ctx context.Context, set *reader.Shards, sha
 		set.File.DropBlock(shard, n)
 		return nil
 	}
-	d := s.v.scrubber.repairBlock(ctx, set, shard, n, err, s.ScrubOptions)
+	d := s.v.scrubber.repairBlock(ctx, set, shard, n, err)
 	if !d.Repaired && s.v.coder.shards.Load() != set { // the repair failed because the shards were replaced
 		return errShardsChanged
 	}
@@ -185,13 +185,13 @@ func (s *scrubPass) repairPrefixRows(ctx context.Context) error {
 
 // repairBlock rewrites block n of a shard, reads it back, and returns the damage with the outcome. why
 // is the error of reading the block, or nil if it only failed its checksum.
-func (sc *Scrubber) repairBlock(ctx context.Context, set *reader.Shards, shard int, n int64, why error, o ScrubOptions) Damage {
+func (sc *Scrubber) repairBlock(ctx context.Context, set *reader.Shards, shard int, n int64, why error) Damage {
 	from, to := set.File.Span(shard, n)
 	d := Damage{Place: Place{format.ShardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
 	if why != nil {
 		d.What = why.Error()
 	}
-	if err := sc.rewriteBlock(ctx, set, shard, n, o); err != nil {
+	if err := sc.rewriteBlock(ctx, set, shard, n); err != nil {
 		d.noteRepair(err)
 		return d
 	}
@@ -205,7 +205,7 @@ func (sc *Scrubber) repairBlock(ctx context.Context, set *reader.Shards, shard i
 
 // rewriteBlock durably writes the good bytes of a block of a shard in place. If the fsync fails the
 // copy has failed.
-func (sc *Scrubber) rewriteBlock(ctx context.Context, set *reader.Shards, shard int, n int64, o ScrubOptions) (err error) {
+func (sc *Scrubber) rewriteBlock(ctx context.Context, set *reader.Shards, shard int, n int64) (err error) {
 	if err := sc.v.checkWritable(); err != nil {
 		return err
 	}
@@ -217,7 +217,7 @@ func (sc *Scrubber) rewriteBlock(ctx context.Context, set *reader.Shards, shard 
 	if sc.v.coder.shards.Load() != set { // the file may be of shards that were made since
 		return errShardsChanged
 	}
-	b, err := sc.goodBlock(ctx, set, shard, n, o)
+	b, err := sc.goodBlock(ctx, set, shard, n)
 	if err != nil {
 		return err
 	}
@@ -232,12 +232,12 @@ func (sc *Scrubber) rewriteBlock(ctx context.Context, set *reader.Shards, shard 
 }
 
 // goodBlock computes a block of a shard. If the holders have too few good shards, copies that are left over may help.
-func (sc *Scrubber) goodBlock(ctx context.Context, set *reader.Shards, shard int, n int64, o ScrubOptions) ([]byte, error) {
+func (sc *Scrubber) goodBlock(ctx context.Context, set *reader.Shards, shard int, n int64) ([]byte, error) {
 	b, err := set.ComputeBlock(ctx, sc.v.dat(), shard, n)
-	if err == nil || o.AllShards == nil {
+	if err == nil || sc.opts.AllShards == nil {
 		return b, err
 	}
-	if b, err := set.File.BlockFrom(ctx, o.AllShards, shard, n); err == nil {
+	if b, err := set.File.BlockFrom(ctx, sc.opts.AllShards(sc.id), shard, n); err == nil {
 		return b, nil
 	}
 	return nil, err // the first error names the holders that have failed
@@ -259,7 +259,7 @@ func (sc *Scrubber) repairShardAt(ctx context.Context, at Place, o ScrubOptions)
 			if good || volume.IsAny(err, os.ErrClosed, vfs.ErrReopen) { // closed files are no sign of damage
 				return false, nil
 			}
-			d := sc.repairBlock(ctx, set, i, n, err, o)
+			d := sc.repairBlock(ctx, set, i, n, err)
 			if d.Repaired || sc.v.coder.shards.Load() == set { // else the repair failed because the shards were replaced
 				o.Found(d)
 			}

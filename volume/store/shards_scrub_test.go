@@ -191,7 +191,8 @@ func TestLeftOverShardsWithOtherBytesRepairNothing(t *testing.T) {
 	w.lost = true
 	flip(t, w.fs, "/d/c_7.ec00", w.inFirst(2))
 	before := everything(t, w.fs, "/d")["c_7.ec00"]
-	must(t, w.copy.Scrubber().Scrub(t.Context(), ScrubOptions{AllShards: emptyShards{}, Found: func(Damage) {}}))
+	w.copy.opts.AllShards = func(volume.ID) erasure.Remote { return emptyShards{} }
+	must(t, w.copy.Scrubber().Scrub(t.Context(), ScrubOptions{Found: func(Damage) {}}))
 	if everything(t, w.fs, "/d")["c_7.ec00"] != before {
 		t.Error("the shard was overwritten")
 	}

@@ -86,6 +86,8 @@ type Options struct {
 	Ledger *ledger.Ledger // of this node; nil for tools that only read
 	// RemoteShards returns access to the shards of a volume on other nodes; nil: there are none.
 	RemoteShards func(volume.ID) erasure.Remote
+	// AllShards returns access to the shards of all other copies, also of those that are left over. It may be nil.
+	AllShards func(volume.ID) erasure.Remote
 	// Small is that of erasure.Layout, for tests.
 	Small int64
 	Log   *slog.Logger

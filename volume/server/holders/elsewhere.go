@@ -63,7 +63,7 @@ func (f *remoteShards) Yardstick() *progress.Yardstick {
 func (f *remoteShards) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
 	reader := f.elsewhere.reader.Load()
 	if reader == nil {
-		return fmt.Errorf("%w: volume %d: this node is starting and cannot query other nodes yet", volume.ErrUnavailable, f.id)
+		return errStarting(f.id)
 	}
 	ctx = progress.Notify(ctx, func(at time.Time) {
 		if at.After(f.elsewhere.LastProgress()) {
@@ -76,4 +76,8 @@ func (f *remoteShards) ReadShard(ctx context.Context, p []byte, shard int, at in
 	}
 	reader.opts.RemoteReads.Inc()
 	return reader.ReadShard(ctx, e, p, shard, at, check)
+}
+
+func errStarting(id volume.ID) error {
+	return fmt.Errorf("%w: volume %d: this node is starting and cannot query other nodes yet", volume.ErrUnavailable, id)
 }

@@ -19,7 +19,6 @@ import (
 	"weedd/volume"
 	"weedd/volume/base/iolock"
 	"weedd/volume/base/pace"
-	"weedd/volume/erasure"
 	"weedd/volume/replica"
 	"weedd/volume/store"
 	"weedd/volume/store/foreign"
@@ -104,7 +103,6 @@ type Volumes interface {
 type Holders interface {
 	FetchRecord(ctx context.Context, e volume.Entry, generation uint32, offset, length int64) ([]byte, error)
 	ReadRows(ctx context.Context, e volume.Entry, p []byte, at int64) (int, error)
-	AllShards(id volume.ID) erasure.Remote
 }
 
 // Scrubber finds damage in the copies on this node, and repairs it. It is safe for concurrent use.
@@ -274,7 +272,6 @@ func (sc *Scrubber) scrubOptions(id volume.ID, extra Source, found func(store.Da
 			}
 			return sc.holders.FetchRecord(ctx, r.Entry(), r.Report().Generation, offset, length)
 		}
-		o.AllShards = sc.holders.AllShards(id)
 		o.Rows = func(ctx context.Context, p []byte, at int64) (int, error) {
 			e := r.Entry()
 			if e.Coding == nil {
