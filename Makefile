@@ -31,7 +31,7 @@ PROTOS = cluster/masterpb/master.proto volume/volumepb/volume.proto
 RACE_OPTIONS = atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824
 
 # One package more than processors is tested at a time, because some tests wait.
-TESTERS = $(shell expr $$(nproc) + 1)
+TESTERS = $(shell expr $$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 1)
 
 # $(call packages_with,REGEXP) lists the packages in whose Go files it occurs, if they have tests without the tag e2e.
 packages_with = $(shell grep -rlE --include='*.go' '$(1)' ./cluster ./daemon ./volume | xargs dirname | sort -u | \
@@ -80,6 +80,11 @@ check: build ## gofmt, vet, staticcheck, build, the released Go API, generated f
 	@./weedd config default | cmp - configs/default.toml || { echo 'configs/default.toml is out of date: make generate' >&2; exit 1; }
 	@dir=$$(mktemp -d) && trap 'rm -rf $$dir' EXIT && $(GO) run ./volume/volumepb/generate $$dir $(PROTOS) && for file in $$(cd $$dir && find * -type f); do \
 		cmp $$dir/$$file $$file || { echo 'the code of .proto files is out of date: make generate' >&2; exit 1; }; done
+
+# Unoptimized code compiles sooner, and is never run.
+portable: ## vet the program and its tests for macOS, FreeBSD and 32-bit ARM
+	@set -e; for system in darwin/arm64 freebsd/amd64 linux/arm; do echo "go vet for $$system"; \
+		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) vet -gcflags='all=-N -l -dwarf=false' ./...; done
 
 ci: ## all that must pass before a change goes in; installs what it needs, and checks most as root
 	.ci/run

@@ -15,6 +15,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -44,6 +45,7 @@ import (
 	"weedd/daemon/s3/access/issuer"
 	"weedd/volume"
 	"weedd/volume/base/bypass"
+	"weedd/volume/base/kernel"
 	"weedd/volume/base/membudget"
 	"weedd/volume/base/progress"
 	"weedd/volume/base/trace"
@@ -178,7 +180,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		d.opts.Addresses = config.HostAddresses
 	}
 	if d.opts.Boot == "" {
-		d.opts.Boot = vfs.BootID()
+		d.opts.Boot = cmp.Or(kernel.BootID(), rand.Text()) // if it is unknown, each start may be a new boot
 	}
 	if d.opts.Memory == 0 {
 		d.opts.Memory = Memory()

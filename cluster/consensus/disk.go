@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"weedd/volume/base/kernel"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -65,6 +67,6 @@ func preallocate(path string) {
 	defer f.Close()
 	var s unix.Stat_t
 	if unix.Fstat(int(f.Fd()), &s) == nil && s.Blocks*512 < max(s.Size, preallocatedSize) {
-		_ = unix.Fallocate(int(f.Fd()), 0, 0, max(s.Size, preallocatedSize))
+		_ = kernel.Allocate(int(f.Fd()), max(s.Size, preallocatedSize))
 	}
 }

@@ -123,7 +123,7 @@ func (p *restorePlanner) judge(b cluster.RestoreVolume) (o cluster.RestoreOutcom
 	case decided:
 		return o, true
 	case b.Restoring.Log.End > catalog.MaxLog:
-		return refusal(b, "it has %s, and a volume of weedd holds at most %s; get its files one by one with weedd restore -o", cluster.Bytes(b.Restoring.Log.End), cluster.Bytes(catalog.MaxLog)), true
+		return refusal(b, "it has %s, and a volume of weedd holds at most %s; get its files one by one with weedd restore -o", cluster.Bytes(b.Restoring.Log.End), cluster.Bytes(int64(catalog.MaxLog))), true
 	case b.Volume >= catalog.MaxAdoptedID && b.Restoring.Adopted && !p.cat.HasUsed(b.Volume):
 		return refusal(b, "weedd cannot take a volume of SeaweedFS with so high a number; get its files one by one with weedd restore -o"), true
 	case !p.cat.HasEpochsLeft(b.Volume, p.newestEpoch(b)): // each restore skips many epochs

@@ -335,7 +335,7 @@ func TestOneRingAtATime(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 17)), now: time.Unix(1e9, 0), rings: map[int64]string{}, holds: map[string]int{}, newest: map[string]bool{}}
 			for i := range 3 + 2*int(seed%2) {
-				w.masters = append(w.masters, &master{id: volume.NodeID(fmt.Sprint("m", i)), up: true, clock: time.Duration(w.rand.IntN(int(time.Minute)))})
+				w.masters = append(w.masters, &master{id: volume.NodeID(fmt.Sprint("m", i)), up: true, clock: time.Duration(w.rand.Int64N(int64(time.Minute)))})
 			}
 			for i := range 4 {
 				w.filers = append(w.filers, &filer{addr: fmt.Sprint("f", i), up: true})

@@ -2,6 +2,7 @@ package admintoken
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -15,8 +16,9 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"os"
 
-	"weedd/volume/base/vfs"
+	"weedd/volume/base/kernel"
 )
 
 const (
@@ -53,7 +55,7 @@ func proofOf(token, challenge, connection string) string {
 
 // nameConnection returns what both ends of a connection know, and no other server does: with TLS
 // its channel binding (RFC 9266), and otherwise the server's address. A loopback address is the same on all hosts,
-// so it gets this host's boot id too.
+// so it gets this host's boot id too, or else its name.
 func nameConnection(secure *tls.ConnectionState, server net.Addr) (string, error) {
 	if secure != nil {
 		binding, err := secure.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, 32)
@@ -65,7 +67,8 @@ func nameConnection(secure *tls.ConnectionState, server net.Addr) (string, error
 	}
 	name := netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port()).String()
 	if at.Addr().IsLoopback() {
-		name += " " + vfs.BootID()
+		host, _ := os.Hostname()
+		name += " " + cmp.Or(kernel.BootID(), host)
 	}
 	return name, nil
 }

@@ -36,7 +36,7 @@ func store(t testing.TB, fs vfs.FS, path string, objects []string) (*Dir, *Metad
 			}
 			sum := md5.Sum([]byte(key))
 			o := &metadata.Object{Key: key, Size: 1, ETag: hex.EncodeToString(sum[:]), Modified: time.Unix(int64(i), 0), Parts: []metadata.Part{{MD5: sum}}}
-			id := volume.FileID{Volume: volume.ID(1 + i%3), Key: volume.Key(1 + i), Cookie: volume.Cookie(i * 2654435761)}
+			id := volume.FileID{Volume: volume.ID(1 + i%3), Key: volume.Key(1 + i), Cookie: volume.Cookie(i) * 2654435761}
 			err = errors.Join(err, lines.Encode(metadata.Item{Object: o, Blobs: [][]metadata.Blob{{{ID: id, Size: 1}}}}))
 		}
 		return errors.Join(err, buffered.Flush())

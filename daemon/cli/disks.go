@@ -13,10 +13,14 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 	"weedd/daemon/supervisor"
+	"weedd/volume/base/kernel"
 )
 
 // runDisks runs a host with the key disks.
 func runDisks(ctx context.Context, cfg config.Config, o daemon.Options) error {
+	if !kernel.IsLinux {
+		return command.UsageError("a store on several disks needs Linux, where weedd can tell which disk is mounted and whether it hangs; here, give it one directory")
+	}
 	env := command.EnvOf(ctx)
 	o.Memory = limitMemory(env)
 	err := supervisor.Run(ctx, cfg, supervisor.Options{Options: o, Environ: env.Environ})

@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/iolock"
+	"weedd/volume/base/kernel"
 	"weedd/volume/base/vfs"
 )
 
@@ -79,10 +80,10 @@ func Temporary(path string) string {
 			return "in a temporary directory, which may be emptied at a reboot"
 		}
 	}
-	switch disk.Type {
-	case unix.TMPFS_MAGIC:
+	switch kernel.Describe(&disk).Kind {
+	case kernel.InMemory:
 		return "in memory, and is lost at a reboot"
-	case unix.OVERLAYFS_SUPER_MAGIC:
+	case kernel.Overlay:
 		return "in a container's own file system, and is lost with the container"
 	}
 	return ""

@@ -8,9 +8,8 @@ import (
 	"fmt"
 	"net"
 
-	"golang.org/x/sys/unix"
-
 	"weedd/cluster"
+	"weedd/volume/base/kernel"
 )
 
 // A Request is what a command sends to the supervisor of its host. That works while no master does.
@@ -32,7 +31,7 @@ type Answer struct {
 
 	Old     cluster.HostDisk `json:"old,omitzero"`              // the member that a change removes or replaces
 	OldDirs []string         `json:"old_directories,omitempty"` // of the old node, after the last step of a conversion
-	Owner   *unix.Ucred      `json:"-"`                         // the supervisor's user, as the command sees it
+	Owner   *kernel.User     `json:"-"`                         // the supervisor's user, as the command sees it
 }
 
 // Socket returns the address of the supervisor whose master.http has this port. Like that port, it belongs to a
@@ -65,11 +64,11 @@ func Call(ctx context.Context, masterPort int, r Request) (a Answer, err error) 
 }
 
 // PeerOf returns the user at the other end of a connection to Socket.
-func PeerOf(conn net.Conn) (peer *unix.Ucred, err error) {
+func PeerOf(conn net.Conn) (peer *kernel.User, err error) {
 	raw, err := conn.(*net.UnixConn).SyscallConn()
 	if err != nil {
 		return nil, err
 	}
-	controlErr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	controlErr := raw.Control(func(fd uintptr) { peer, err = kernel.PeerOf(int(fd)) })
 	return peer, cmp.Or(controlErr, err)
 }

@@ -58,7 +58,7 @@ func checkAccess(path string, rights uint32, dataDir string) error {
 	if os.Geteuid() != 0 || unix.Stat(dataDir, &daemon) != nil || daemon.Uid == 0 || unix.Stat(path, &file) != nil {
 		return nil
 	}
-	granted := file.Mode
+	granted := uint32(file.Mode)
 	if file.Uid == daemon.Uid {
 		granted >>= 6
 	} else if file.Gid == daemon.Gid {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"weedd/daemon/datadir"
+	"weedd/volume/base/kernel"
 	"weedd/volume/base/vfs"
 )
 
@@ -98,27 +99,27 @@ func findForbidden(dir, marker string) (found string) {
 
 // inspectMount fills in the facts about the file system.
 func (d *Dir) inspectMount(at string) error {
-	var space unix.Statfs_t
-	if err := unix.Statfs(at, &space); err != nil {
-		return fmt.Errorf("%s: %w", at, err)
+	fileSystem, err := kernel.FileSystemOf(at)
+	if err != nil {
+		return err
 	}
 	room, err := vfs.OS{}.Space(at)
 	if err != nil {
 		return err
 	}
-	d.All, d.Free, d.ReadOnly = room.All, room.Free, space.Flags&unix.ST_RDONLY != 0
+	d.All, d.Free, d.ReadOnly = room.All, room.Free, fileSystem.ReadOnly
 	var st unix.Stat_t
 	if err := unix.Stat(at, &st); err != nil {
 		return fmt.Errorf("%s: %w", at, err)
 	}
-	d.Device = st.Dev
+	d.Device = uint64(st.Dev)
 	m, err := vfs.MountOf(at)
 	if err != nil {
 		return err
 	}
 	d.Mount, d.Kind, d.Options, d.Pool = m.Point, m.Kind, m.Options, m.Pool()
 	d.Disks = m.Disks()
-	block := fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
+	block := fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(d.Device), unix.Minor(d.Device))
 	if name, err := os.Readlink(block); err == nil {
 		if n, err := os.ReadFile(filepath.Join("/sys/fs/ext4", filepath.Base(name), "errors_count")); err == nil {
 			d.Errors, _ = strconv.Atoi(strings.TrimSpace(string(n)))

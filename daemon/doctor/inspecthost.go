@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"weedd/volume/base/kernel"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -19,7 +21,7 @@ func OwnLimits(memory int64) Limits {
 	l := Limits{Memory: memory}
 	var files unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) == nil {
-		l.MaxFiles = files.Cur // Go has raised it to the hard limit
+		l.MaxFiles = uint64(files.Cur) // Go has raised it to the hard limit
 	}
 	if open, err := os.ReadDir("/proc/self/fd"); err == nil {
 		l.Files = len(open)
@@ -36,9 +38,8 @@ func OwnLimits(memory int64) Limits {
 
 // InspectClock asks the kernel whether its clock is synchronised.
 func InspectClock() NTP {
-	var t unix.Timex // zero: only reads
-	state, err := unix.Adjtimex(&t)
-	return NTP{Known: err == nil, Synced: state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0}
+	synced, err := kernel.ClockIsSynced()
+	return NTP{Known: err == nil, Synced: synced}
 }
 
 // toolTimeout is the timeout for other programs.

@@ -53,7 +53,7 @@ func processMaxFiles() uint64 {
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
 		return math.MaxUint64
 	}
-	return limit.Cur
+	return uint64(limit.Cur)
 }
 
 // clientsBelow and nodesBelow return the first descriptor that a connection may not have.

@@ -41,7 +41,7 @@ func (s *supervisor) answer(c net.Conn) {
 
 // obey carries out the request on c. Only root and the supervisor's own user may send one, since they can change the disks anyway.
 func (s *supervisor) obey(ctx context.Context, c net.Conn) (a diskset.Answer, err error) {
-	if peer, err := diskset.PeerOf(c); err != nil || peer.Uid != 0 && int(peer.Uid) != os.Geteuid() {
+	if peer, err := diskset.PeerOf(c); err != nil || peer.UID != 0 && peer.UID != os.Geteuid() {
 		return a, errors.New("only root, and the user that runs weedd, may use this command")
 	}
 	var r diskset.Request

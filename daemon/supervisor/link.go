@@ -11,6 +11,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/diskset"
+	"weedd/volume/base/kernel"
 )
 
 // A worker inherits two sockets. On the first it gets orders and sends reports, each of which has the whole state.
@@ -68,7 +69,7 @@ type report struct {
 
 // socketPair returns one end of a new pair of sockets as a connection, and the other as a file for a worker.
 func socketPair(kind int) (*net.UnixConn, *os.File, error) {
-	ends, err := unix.Socketpair(unix.AF_UNIX, kind|unix.SOCK_CLOEXEC, 0)
+	ends, err := unix.Socketpair(unix.AF_UNIX, kind|kernel.CloseOnExec, 0)
 	if err != nil {
 		return nil, nil, os.NewSyscallError("socketpair", err)
 	}

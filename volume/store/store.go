@@ -75,7 +75,7 @@ type Options struct {
 	Dirs    []Dir
 	Sync    SyncMode // "" is SyncGroup
 	MinFree uint64   // no volume is created in a directory with fewer free bytes
-	Boot    string   // identifies the host's current boot; see vfs.BootID
+	Boot    string   // identifies the host's current boot; see kernel.BootID
 	// Headroom is that of volumedir.Options; may be nil.
 	Headroom func(vfs.Space) uint64
 	// MaxOpen is how many files of Dirs are kept open; 0 is no limit. See vfs.Limited.

@@ -231,11 +231,11 @@ func (o *diskRequester) putBack(cmd *cobra.Command, path string) error {
 // handToOwner gives a directory of root, as a new file system has it, to the user that runs weedd, if it is one of the
 // configured paths. It returns a function that undoes that. If this user may not do it, the supervisor's refusal has the remedy.
 func handToOwner(dir string, a diskset.Answer) (takeBack func(), isHanded bool) {
-	if a.Owner == nil || a.Owner.Uid == 0 || !slices.ContainsFunc(a.Disks, func(d cluster.HostDisk) bool { return d.Path == dir }) {
+	if a.Owner == nil || a.Owner.UID == 0 || !slices.ContainsFunc(a.Disks, func(d cluster.HostDisk) bool { return d.Path == dir }) {
 		return func() {}, false
 	}
 	info, err := config.StatInTime(os.Stat, dir)
-	if err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || os.Chown(dir, int(a.Owner.Uid), int(a.Owner.Gid)) != nil {
+	if err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 || os.Chown(dir, a.Owner.UID, a.Owner.GID) != nil {
 		return func() {}, false
 	}
 	return func() { _ = os.Chown(dir, 0, int(info.Sys().(*syscall.Stat_t).Gid)) }, true

@@ -11,12 +11,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"weedd/cluster"
 	"weedd/daemon/cli/clitest"
 	"weedd/daemon/diskset"
 	"weedd/volume"
+	"weedd/volume/base/kernel"
 )
 
 // startSupervisor answers the requests of weedd disk, on the host of a master.
@@ -99,7 +98,7 @@ func TestOnlyAConfiguredPathGetsAnotherOwner(t *testing.T) {
 		t.Skip("only root can give a directory away")
 	}
 	disk, mistyped := t.TempDir(), t.TempDir()
-	a := diskset.Answer{Owner: &unix.Ucred{Uid: 1, Gid: 1}, HostDisks: cluster.HostDisks{Disks: []cluster.HostDisk{{Path: disk}}}}
+	a := diskset.Answer{Owner: &kernel.User{UID: 1, GID: 1}, HostDisks: cluster.HostDisks{Disks: []cluster.HostDisk{{Path: disk}}}}
 	for _, dir := range []string{disk, mistyped} {
 		if _, isHanded := handToOwner(dir, a); isHanded != (dir == disk) {
 			t.Errorf("%s was handed over: %t", dir, isHanded)

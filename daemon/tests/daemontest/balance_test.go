@@ -6,13 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"testing"
 
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume"
+	"weedd/volume/base/kernel"
 )
 
 // fill stores nearly a MiB in each of n collections, which have one volume each.
@@ -144,12 +144,12 @@ func TestADiskThatIsNearlyFullIsRelieved(t *testing.T) {
 			}
 			return v.Nodes[0].Disks[slices.IndexFunc(v.Nodes[0].Disks, func(d volume.DiskReport) bool { return d.Dir == dirs[0] })], nil
 		}
-		var room syscall.Statfs_t
-		if err := syscall.Statfs(dirs[0], &room); err != nil {
+		room, err := kernel.FileSystemOf(dirs[0])
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.Expect("data directory is full")
-		filler := int64(room.Bavail)*room.Bsize - 6<<20
+		filler := room.Free - 6<<20
 		if err := os.WriteFile(filepath.Join(dirs[0], "filler"), make([]byte, filler), 0o644); err != nil {
 			t.Fatal(err)
 		}

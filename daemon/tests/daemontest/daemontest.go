@@ -29,11 +29,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/warnings"
+	"weedd/volume/base/kernel"
 	"weedd/volume/base/testkit"
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
@@ -60,8 +59,7 @@ func Run(t *testing.T, test func(t *testing.T)) {
 func TempDir(t testing.TB) string {
 	t.Helper()
 	const memory, room = "/dev/shm", 2 << 30
-	var fs unix.Statfs_t
-	if unix.Statfs(memory, &fs) != nil || fs.Bavail*uint64(fs.Bsize) < room {
+	if fs, err := kernel.FileSystemOf(memory); err != nil || fs.Free < room {
 		return t.TempDir()
 	}
 	dir, err := os.MkdirTemp(memory, "weedd-test-")

@@ -161,7 +161,7 @@ func (o operations) readOnly(collection string) {
 	}
 	o.operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{id}, Undo: true}})
 	for i, n := range o.there {
-		fid := volume.FileID{Volume: id, Key: volume.Key(1<<40 + i), Cookie: 1}
+		fid := volume.FileID{Volume: id, Key: 1<<40 + volume.Key(i), Cookie: 1}
 		if status, b, err := n.Do(http.MethodPost, "/"+fid.String(), []byte("new")); err != nil || status != http.StatusCreated {
 			o.t.Errorf("write to a volume that takes writes again: %d %s, %v", status, b, err)
 		}

@@ -120,6 +120,8 @@ func TestE2E(t *testing.T) {
 	run("clients of S3 are served", s3Clients)
 	run("the console, with a large folder", largeFolder)
 	run("the advice of a host with disks works as printed", advice)
+	run("the build for other systems keeps files and objects through kill -9", portableBuild)
+	run("go install builds what make builds", goInstall)
 
 	// These call t.Parallel, and run last.
 	run("volumes go into shards, and outlive a host there", coding)

@@ -22,7 +22,7 @@ type layer struct {
 var layers = []layer{
 	{name: "words", packages: []string{"volume", "cluster"}},
 	{name: "basics", packages: []string{
-		"volume/base/iolock", "volume/base/progress", "volume/base/pace", "volume/base/vfs", "volume/base/vnet", "volume/base/trace",
+		"volume/base/kernel", "volume/base/iolock", "volume/base/progress", "volume/base/pace", "volume/base/vfs", "volume/base/vnet", "volume/base/trace",
 		"volume/base/textfile", "volume/base/bypass", "daemon/s3/data/md5lanes", "cluster/summary", "volume/needle", "volume/erasure",
 		"volume/base/membudget", "volume/bulk", "daemon/s3/metadata/positional", "daemon/s3/data/checksum", "daemon/s3/api/s3error",
 		"daemon/s3/access/policy", "daemon/s3/access/rights", "daemon/s3/api/s3rules", "daemon/s3/data/seal",

@@ -74,7 +74,7 @@ func (p *Process) Launch() error {
 	cmd := exec.Command(p.Command[0], p.Command[1:]...)
 	cmd.Dir = p.Dir
 	cmd.Env = append(cmd.Environ(), p.Env...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // in case the test itself is killed
+	cmd.SysProcAttr = ownGroup()
 	switch {
 	case p.Log != nil:
 		cmd.Stderr = p.Log
@@ -98,17 +98,17 @@ func (p *Process) Launch() error {
 	return nil
 }
 
-// wait kills the rest of the group when the process has exited, and only then reaps it. Until
-// then no other process can get the group's id.
 func (r *run) wait() {
-	for unix.Waitid(unix.P_PID, r.cmd.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
-	}
+	r.err = r.reap()
+	close(r.exited)
+}
+
+// endGroup kills the rest of the group. Later signals do nothing.
+func (r *run) endGroup() {
 	r.signal(syscall.SIGKILL)
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.reaped = true
-	r.mu.Unlock()
-	r.err = r.cmd.Wait()
-	close(r.exited)
 }
 
 func (r *run) signal(s syscall.Signal) {

@@ -14,18 +14,18 @@ func TestSyncDirWaitsForADescriptor(t *testing.T) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}
-	set := func(n uint64) {
-		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: n, Max: limit.Max}); err != nil {
+	set := func(to syscall.Rlimit) {
+		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &to); err != nil {
 			t.Error(err)
 		}
 	}
-	defer set(limit.Cur)
-	set(0)
+	defer set(limit)
+	set(syscall.Rlimit{Max: limit.Max})
 	synctest.Test(t, func(t *testing.T) {
 		if err := (OS{}).SyncDir(dir); !NoDescriptors(err) {
 			t.Errorf("without a descriptor: %v", err)
 		}
-		defer time.AfterFunc(descriptorWait/2, func() { set(limit.Cur) }).Stop()
+		defer time.AfterFunc(descriptorWait/2, func() { set(limit) }).Stop()
 		if err := (OS{}).SyncDir(dir); err != nil {
 			t.Errorf("with one that comes late: %v", err)
 		}

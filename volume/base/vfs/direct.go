@@ -3,8 +3,9 @@ package vfs
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"unsafe"
+
+	"weedd/volume/base/kernel"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,7 +28,7 @@ func FitsDirect(p []byte, off int64) bool {
 // reads. If that fails, or the file system refuses the write, it is WriteAt.
 func (f osFile) WriteDirect(p []byte, off int64) (n int, err error) {
 	err = f.control("write", func(fd int) error {
-		direct, err := unix.Open(fmt.Sprint("/proc/self/fd/", fd), unix.O_WRONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+		direct, err := kernel.ReopenDirect(fd)
 		if err != nil {
 			return nil
 		}

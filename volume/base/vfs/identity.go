@@ -3,11 +3,11 @@ package vfs
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"weedd/volume"
+	"weedd/volume/base/kernel"
 )
 
 // ErrReopen says that the descriptor of a file was closed to save descriptors, and that the file
@@ -37,9 +37,6 @@ func (id Identity) Same(now Identity) bool {
 	return id.Inode == now.Inode || id.Modified != 0 && id.Modified == now.Modified && id.Size == now.Size
 }
 
-// renumbering lists the types of file systems that may make up their inode numbers.
-var renumbering = []uint32{unix.FUSE_SUPER_MAGIC, unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.V9FS_MAGIC}
-
 // Identified is a File that can be found again by its name.
 type Identified interface {
 	File
@@ -48,9 +45,6 @@ type Identified interface {
 	Is(path string) (bool, error)
 }
 
-// getGeneration is FS_IOC_GETVERSION of linux/fs.h.
-const getGeneration = 0x80007601 | unix.SizeofLong<<16
-
 // Identity implements Identified.
 func (f osFile) Identity() (id Identity, err error) {
 	err = f.control("identify", func(fd int) error {
@@ -58,22 +52,12 @@ func (f osFile) Identity() (id Identity, err error) {
 		if err := unix.Fstat(fd, &st); err != nil {
 			return err
 		}
-		id = Identity{Device: uint64(st.Dev), Inode: st.Ino, Born: born(fd)}
+		id = Identity{Device: uint64(st.Dev), Inode: st.Ino, Born: kernel.Born(fd)}
 		var fs unix.Statfs_t
-		if err := unix.Fstatfs(fd, &fs); err == nil && slices.Contains(renumbering, uint32(fs.Type)) {
+		if err := unix.Fstatfs(fd, &fs); err == nil && kernel.Describe(&fs).Kind == kernel.Renumbering {
 			id.Size, id.Modified = st.Size, st.Mtim.Nano()
 		}
 		return nil
 	})
 	return id, err
-}
-
-// born returns Identity.Born of an open file.
-func born(fd int) int64 {
-	var x unix.Statx_t
-	if err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &x); err == nil && x.Mask&unix.STATX_BTIME != 0 {
-		return x.Btime.Sec*1e9 + int64(x.Btime.Nsec)
-	}
-	generation, _ := unix.IoctlGetInt(fd, getGeneration) // 0 where it is not supported
-	return int64(generation)
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/volume/base/kernel"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -22,14 +24,14 @@ type Mount struct {
 	number string // major:minor; the same for all subvolumes of a btrfs
 }
 
-// MountOf finds the mount that path is on. The path must exist.
+// MountOf finds the mount that path is on. The path must exist. Other systems than Linux give the zero Mount.
 func MountOf(path string) (Mount, error) {
 	absolute, err := filepath.Abs(path)
 	if err != nil {
 		return Mount{}, err
 	}
 	resolved, err := filepath.EvalSymlinks(absolute)
-	if err != nil {
+	if err != nil || !kernel.IsLinux {
 		return Mount{}, err
 	}
 	text, err := os.ReadFile("/proc/self/mountinfo")
@@ -120,7 +122,7 @@ func btrfsDevices(sys, source string) []string {
 	name := filepath.Base(source)
 	var node unix.Stat_t
 	if unix.Stat(source, &node) == nil && node.Mode&unix.S_IFMT == unix.S_IFBLK {
-		name = findDevice(sys, "dev", fmt.Sprintf("%d:%d", unix.Major(node.Rdev), unix.Minor(node.Rdev)))
+		name = findDevice(sys, "dev", fmt.Sprintf("%d:%d", unix.Major(uint64(node.Rdev)), unix.Minor(uint64(node.Rdev))))
 	} else if strings.HasPrefix(source, "/dev/mapper/") { // a container lacks the host's /dev
 		name = findDevice(sys, "dm/name", name)
 	}
@@ -152,18 +154,15 @@ func disksBelow(device string) (disks []string) {
 	return disks
 }
 
-// zfsMagic is the type that statfs reports for OpenZFS.
-const zfsMagic = 0x2fc12fc1
-
 // device returns a name for the file system of path that no other host has, or "" if it cannot. The name
 // includes the id of this boot. The file system's own id would not do: it is the same on hosts that were
 // cloned from one image.
-func device(path string, fs *unix.Statfs_t) string {
+func device(path string, kind kernel.Kind) string {
 	var st unix.Stat_t
 	if bootID() == "" || unix.Stat(path, &st) != nil {
 		return ""
 	}
-	if kind := uint32(fs.Type); kind == unix.BTRFS_SUPER_MAGIC || kind == zfsMagic {
+	if kind == kernel.Pooled {
 		if m, err := MountOf(path); err == nil && m.Pool() != "" {
 			return bootID() + "/" + m.Pool()
 		}

@@ -1,14 +1,14 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"sync"
 	"syscall"
+
+	"weedd/volume/base/kernel"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,7 +24,7 @@ const newMode = 0o640
 // OpenFile is os.OpenFile. Reads leave the time of access alone. Otherwise the first read after each append
 // would update it, and wait for the file system's journal even if its bytes are in memory.
 func (OS) OpenFile(path string, flag int) (File, error) {
-	f, err := os.OpenFile(path, flag|unix.O_NOATIME, newMode)
+	f, err := os.OpenFile(path, flag|kernel.NoAccessTime, newMode)
 	if errors.Is(err, unix.EPERM) { // only the owner of a file may ask for that
 		f, err = os.OpenFile(path, flag, newMode)
 	}
@@ -97,29 +97,21 @@ func (OS) Stat(path string) (Info, error) {
 
 // Space is statfs, corrected for what XFS allocates ahead.
 func (OS) Space(path string) (Space, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(path, &st); err != nil {
-		return Space{}, fmt.Errorf("statfs %s: %w", path, err)
+	fs, err := kernel.FileSystemOf(path)
+	if err != nil {
+		return Space{}, err
 	}
-	space := spaceOf(&st)
-	if st.Type == unix.XFS_SUPER_MAGIC && space.Free < countAheadBelow {
+	space := Space{All: fs.All, Free: fs.Free}
+	if fs.Kind == kernel.XFS && space.Free < countAheadBelow {
 		space.Ahead = allocatedAhead(path)
 		space.Free = min(space.Free+space.Ahead, space.All)
 	}
-	space.Device = device(path, &st)
+	space.Device = device(path, fs.Kind)
 	return space, nil
 }
 
-// bootID caches BootID.
-var bootID = sync.OnceValue(BootID)
-
-// spaceOf reads an answer of statfs as statvfs does: blocks are counted in fragments.
-// Bsize is the preferred size of a transfer, which on network file systems is some
-// hundred times as much. If the kernel gives no fragment size, both are the same.
-func spaceOf(st *unix.Statfs_t) Space {
-	unit := uint64(cmp.Or(st.Frsize, st.Bsize))
-	return Space{All: st.Blocks * unit, Free: st.Bavail * unit}
-}
+// bootID caches kernel.BootID.
+var bootID = sync.OnceValue(kernel.BootID)
 
 // Lock is flock.
 func (OS) Lock(path string) (io.Closer, error) {
@@ -170,16 +162,6 @@ func (OS) Locked(path string) (locked bool, err error) {
 	return false, err
 }
 
-// BootID identifies the current boot of the kernel: it changes when the host is
-// rebooted. It is "" if it cannot be read.
-func BootID() string {
-	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(b))
-}
-
 type osFile struct{ *os.File }
 
 const (
@@ -198,7 +180,7 @@ func (f osFile) WriteAt(p []byte, off int64) (int, error) {
 		return f.File.WriteAt(p, off)
 	}
 	return writeInPieces(f.File, p, off, func(off, n int64) {
-		_ = f.control("start writeback", func(fd int) error { return unix.SyncFileRange(fd, off, n, unix.SYNC_FILE_RANGE_WRITE) })
+		_ = f.control("start writeback", func(fd int) error { return kernel.StartWriteback(fd, off, n) })
 	})
 }
 
@@ -216,7 +198,7 @@ func writeInPieces(w io.WriterAt, p []byte, off int64, written func(off, n int64
 	return total, nil
 }
 
-func (f osFile) Sync() error { return f.control("fdatasync", unix.Fdatasync) }
+func (f osFile) Sync() error { return kernel.SyncData(f.File) }
 
 // punchUnit is the largest block size of file systems in use. A block that also has
 // bytes that are needed is left as it is.
@@ -229,14 +211,12 @@ func (f osFile) Punch(off, n int64) error {
 	if end <= off {
 		return nil
 	}
-	return f.control("punch a hole", func(fd int) error {
-		return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, end-off)
-	})
+	return f.control("punch a hole", func(fd int) error { return kernel.Punch(fd, off, end-off) })
 }
 
 // DropCache is posix_fadvise.
 func (f osFile) DropCache(off, n int64) {
-	_ = f.control("forget", func(fd int) error { return unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) })
+	_ = f.control("forget", func(fd int) error { return kernel.DropCache(fd, off, n) })
 }
 
 // prefetchStep is the default readahead of a device. The kernel cuts each advice down to that, or to its largest request.
@@ -254,31 +234,14 @@ func (f osFile) Prefetch(off, n int64) {
 		turn.(*sync.Mutex).Lock()
 		defer turn.(*sync.Mutex).Unlock()
 		for at := off; at < off+n && err == nil; at += prefetchStep {
-			err = unix.Fadvise(fd, at, min(prefetchStep, off+n-at), unix.FADV_WILLNEED)
+			err = kernel.Prefetch(fd, at, min(prefetchStep, off+n-at))
 		}
 		return err
 	})
 }
 
-// control makes a system call on f, and repeats it if a signal interrupts it.
 func (f osFile) control(op string, do func(fd int) error) error {
-	conn, err := f.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var failed error
-	err = conn.Control(func(fd uintptr) {
-		for {
-			failed = do(int(fd))
-			if !errors.Is(failed, unix.EINTR) {
-				return
-			}
-		}
-	})
-	if failed != nil {
-		return &os.PathError{Op: op, Path: f.Name(), Err: failed}
-	}
-	return err
+	return kernel.Control(f.File, op, do)
 }
 
 func (f osFile) Size() (int64, error) {

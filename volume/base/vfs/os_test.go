@@ -5,24 +5,10 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
-
-func TestRoomIsCountedInFragments(t *testing.T) {
-	for what, st := range map[string]unix.Statfs_t{
-		"a disk":                   {Blocks: 1000, Bfree: 500, Bavail: 400, Bsize: 4096, Frsize: 4096},
-		"large transfers are best": {Blocks: 1000, Bfree: 500, Bavail: 400, Bsize: 1 << 20, Frsize: 4096},
-		"no fragments are named":   {Blocks: 1000, Bfree: 500, Bavail: 400, Bsize: 4096},
-	} {
-		if got, want := spaceOf(&st), (Space{All: 4096000, Free: 1638400}); got != want {
-			t.Errorf("%s: %+v, want %+v", what, got, want)
-		}
-	}
-}
 
 // New files cannot be read by other users, and existing ones keep their mode.
 func TestModes(t *testing.T) {
@@ -109,43 +95,5 @@ func TestALockEndsAlthoughItsDescriptorIsShared(t *testing.T) {
 	}
 	if locked, err := (OS{}).Locked(path); locked || err != nil {
 		t.Errorf("locked after Close: %v, %v", locked, err)
-	}
-}
-
-func TestAReadLeavesTheTimeOfAccessAlone(t *testing.T) {
-	t.Parallel()
-	path, longAgo := filepath.Join(t.TempDir(), "file"), time.Unix(1_000_000, 0)
-	if err := errors.Join(os.WriteFile(path, []byte("x"), 0o600), os.Chtimes(path, longAgo, time.Now())); err != nil {
-		t.Fatal(err)
-	}
-	f, err := OS{}.OpenFile(path, os.O_RDONLY)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var st unix.Stat_t
-	_, err = f.ReadAt(make([]byte, 1), 0)
-	if err := errors.Join(err, f.Close(), unix.Stat(path, &st)); err != nil {
-		t.Fatal(err)
-	}
-	if accessed := time.Unix(st.Atim.Unix()); !accessed.Equal(longAgo) {
-		t.Errorf("it was accessed at %v", accessed)
-	}
-}
-
-func TestAFileOfAnotherUserCanBeRead(t *testing.T) {
-	t.Parallel()
-	runtime.LockOSThread() // never unlocked, so that the thread ends with the test
-	if os.Geteuid() == 0 {
-		const nobody = 65534
-		if err := unix.Setfsuid(nobody); err != nil { // only of this thread
-			t.Fatal(err)
-		}
-	}
-	f, err := OS{}.OpenFile("/etc/passwd", os.O_RDONLY)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"time"
 
+	"weedd/volume/base/kernel"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -15,7 +17,7 @@ import (
 type Socket interface {
 	// Descriptor returns the number of the file descriptor; 0 if there is none.
 	Descriptor() uint64
-	// Stats returns the counters. ok is false once either end has closed the connection.
+	// Stats returns the counters. ok is false once either end has closed the connection, and on other systems than Linux.
 	Stats() (s Stats, ok bool)
 	// Peek returns the error that a read would return now. It consumes no data.
 	Peek() error
@@ -32,12 +34,7 @@ type Socket interface {
 }
 
 // Stats are the counters of a TCP connection.
-type Stats struct {
-	Segments  uint32        // received, including acknowledgements and keep-alive probes
-	SinceData time.Duration // since data was last received, or the connection was made
-	Written   uint64        // bytes that the kernel has accepted
-	Acked     uint64        // bytes that the peer has acknowledged
-}
+type Stats = kernel.TCPStats
 
 // Backlog notes how much was written to the sockets so far. draining then reports whether the peer of any has
 // acknowledged more of that since the last call, but not yet all of it.
@@ -90,14 +87,7 @@ func (s osSocket) Descriptor() (number uint64) {
 }
 
 func (s osSocket) Stats() (stats Stats, ok bool) {
-	_ = s.control(func(fd int) {
-		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-		ok = err == nil && info.State == unix.BPF_TCP_ESTABLISHED
-		if ok {
-			stats = Stats{Segments: info.Segs_in, SinceData: time.Duration(info.Last_data_recv) * time.Millisecond,
-				Written: info.Bytes_sent - info.Bytes_retrans + uint64(info.Notsent_bytes), Acked: info.Bytes_acked}
-		}
-	})
+	_ = s.control(func(fd int) { stats, ok = kernel.StatsOf(fd) })
 	return stats, ok
 }
 
@@ -119,7 +109,7 @@ func (s osSocket) Peek() (failed error) {
 
 func (s osSocket) PeerHasClosed() (closed bool) {
 	_ = s.control(func(fd int) {
-		ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0) // -1 if it is interrupted
+		ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: kernel.PeerClosed}}, 0) // -1 if it is interrupted
 		closed = ready > 0
 	})
 	return closed
@@ -132,12 +122,10 @@ func (s osSocket) Abort() {
 	})
 }
 
-func (s osSocket) SetUnsentLimit(bytes int) { s.setOption(unix.TCP_NOTSENT_LOWAT, bytes) }
-
-func (s osSocket) SetUserTimeout(d time.Duration) {
-	s.setOption(unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
+func (s osSocket) SetUnsentLimit(bytes int) {
+	_ = s.control(func(fd int) { _ = kernel.SetUnsentLimit(fd, bytes) })
 }
 
-func (s osSocket) setOption(option, value int) {
-	_ = s.control(func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, option, value) })
+func (s osSocket) SetUserTimeout(d time.Duration) {
+	_ = s.control(func(fd int) { _ = kernel.SetUserTimeout(fd, d) })
 }

@@ -27,7 +27,7 @@ func TestIndexIsAMap(t *testing.T) {
 			}
 			offset, size := int64(i+1), rng.IntN(9)-2
 			if far {
-				offset, size = 1+rng.Int64N(1<<32-1), rng.IntN(1<<32)-1<<31
+				offset, size = 1+rng.Int64N(1<<32-1), int(rng.Int64N(1<<32)-1<<31)
 			}
 			p := want[k].ReplacedBy(offset*format.RowUnit, int32(size))
 			want[k] = p

@@ -173,7 +173,7 @@ func Requests(t *testing.T, dir string) (list []*http.Request) {
 			p.Hosts[it.Request.Server] = "10.0.0.1:8080"
 			for name := range it.Capture {
 				key++
-				p.FIDs[strings.TrimPrefix(name, "fid:")] = fmt.Sprintf("%d,%x%08x", 1+key%3, key, 0xdeadbe00+key)
+				p.FIDs[strings.TrimPrefix(name, "fid:")] = fmt.Sprintf("%d,%x%08x", 1+key%3, key, 0xdeadbe00+int64(key))
 			}
 			r, err := p.request(it.Request)
 			if err != nil {

@@ -23,7 +23,7 @@ const (
 // programs send none of the headers that are checked.
 func TestWhatBrowsersSendForOtherSitesIsRefused(t *testing.T) {
 	t.Parallel()
-	admin := signed(t, jwt.SigningMethodHS256, []byte("write"), jwt.MapClaims{"fid": "*", "exp": 1 << 40})
+	admin := signed(t, jwt.SigningMethodHS256, []byte("write"), jwt.MapClaims{"fid": "*", "exp": int64(1 << 40)})
 	own := access.Rules{WriteKey: []byte("write"), Names: []string{"", "weedd.example.org", ".example.net"}}
 	for _, c := range []struct {
 		why, host string

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -270,7 +271,7 @@ func TestUploadLimit(t *testing.T) {
 		{"told by its length, and not read", unread, volume.ErrTooLarge},
 		{"of unknown length at the limit", chunked(1000), nil},
 		{"of unknown length", chunked(1001), volume.ErrTooLarge},
-		{"without end", chunked(1 << 40), volume.ErrTooLarge},
+		{"without end", chunked(math.MaxInt), volume.ErrTooLarge},
 		{"when decompressed", packed, volume.ErrTooLarge},
 		{"after endless fields", form("/", strings.Split(strings.Repeat("Content-Disposition: form-data; name=a\r\n\r\n\n", 2000), "\n\n")...), volume.ErrBadRequest},
 	} {

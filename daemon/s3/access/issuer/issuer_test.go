@@ -123,7 +123,7 @@ func TestOnlyATokenThatItsIssuerHasSignedForNowIsValid(t *testing.T) {
 func TestClaimsAreReadAsTexts(t *testing.T) {
 	inLab(t, func(l *lab) {
 		id, err := l.set.Verify(t.Context(), l.provider.Token("ci", issuertest.Claims{
-			"exp": 4102444800, "aud": []string{"a", "b"}, "realm": map[string]any{"roles": []string{"staff"}}, "repository_id": 123456789012,
+			"exp": int64(4102444800), "aud": []string{"a", "b"}, "realm": map[string]any{"roles": []string{"staff"}}, "repository_id": int64(123456789012),
 			"email": "boss@example.org", "email_verified": false,
 		}))
 		want := map[string][]string{

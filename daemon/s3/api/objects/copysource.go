@@ -129,7 +129,7 @@ func rangeToCopy(span *metadata.Span, size int64) (web.Range, error) {
 	case end > size:
 		return want, s3error.New(s3error.InvalidRange, "The range ends at byte %d, but the source has only %d bytes.", end-1, size)
 	case want.Length > metadata.MaxPutSize:
-		return want, s3error.New(s3error.InvalidRequest, "One request may copy at most %d bytes (5 GiB). Copy a larger object in parts.", metadata.MaxPutSize)
+		return want, s3error.New(s3error.InvalidRequest, "One request may copy at most %d bytes (5 GiB). Copy a larger object in parts.", int64(metadata.MaxPutSize))
 	}
 	return want, nil
 }

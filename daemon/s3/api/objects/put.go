@@ -146,5 +146,5 @@ func (l *limitedBody) Read(p []byte) (int, error) {
 }
 
 func errTooLarge() error {
-	return s3error.New(s3error.EntityTooLarge, "One request may bring at most %d bytes (5 GiB). Upload a larger object in parts.", metadata.MaxPutSize)
+	return s3error.New(s3error.EntityTooLarge, "One request may bring at most %d bytes (5 GiB). Upload a larger object in parts.", int64(metadata.MaxPutSize))
 }

@@ -21,7 +21,7 @@ func fill(b *testing.B, db *DB, keys int) {
 		var commands []metadata.Command
 		for ; len(commands) < 100 && done < keys; done++ {
 			c := putObject(done)
-			c.PutObject.Key = objectKey(done * 2654435761 % keys) // a prime, so each key comes once
+			c.PutObject.Key = objectKey(int(int64(done) * 2654435761 % int64(keys))) // a prime, so each key comes once
 			commands = append(commands, c)
 		}
 		outcomes, err := db.apply(db.Index()+1, entry(db.Index(), commands...))

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"weedd/volume/base/kernel"
 	"weedd/volume/base/pace"
 )
 
@@ -66,7 +67,7 @@ func (db *DB) scrubTable(ctx context.Context, path string, size int64) error {
 		return ctx.Err()
 	}
 	if f, err := db.fs.FS.Open(path); err == nil {
-		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // the kernel's cache would hide the damage
+		_ = kernel.DropCache(int(f.Fd()), 0, 0) // the kernel's cache would hide the damage
 		_ = f.Close()
 	}
 	err := verifyTable(db.fs.FS, path)
