@@ -53,6 +53,7 @@ type report struct {
 	Sight      diskset.Sight
 	WriteError string               // of the last claim or label
 	Former     []cluster.FormerCopy // while the order asks for a survey
+	MaySleep   bool                 // its disk may have spun down
 
 	Runs     bool // its node takes connections
 	IsMaster bool

@@ -337,3 +337,19 @@ func TestNoNodeStartsBesideAMasterThatWasGivenUp(t *testing.T) {
 		t.Error("the survivor waits for good")
 	}
 }
+
+func TestAProcessMayBeSilentWhileItsDiskSpinsUp(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		maySleep bool
+		silence  time.Duration
+		hangs    bool
+	}{{false, 2 * time.Second, false}, {false, 4 * time.Second, true}, {true, 20 * time.Second, false}, {true, 31 * time.Second, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &worker{process: &process{}, report: report{MaySleep: c.maySleep}, heardAt: time.Now().Add(-c.silence)}
+			if w.isStuck() != c.hangs || w.holdsUpClients() != c.hangs {
+				t.Errorf("%+v: %+v", c, w.sight())
+			}
+		})
+	}
+}

@@ -124,6 +124,7 @@ func (w *work) newReport() (r report, isKnown bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r = w.report
+	r.MaySleep = w.pulse.MaySleep()
 	if w.lookHangsLocked() {
 		r.Sight.Path, r.Sight.Trouble, r.Sight.Why = w.path, cluster.DiskHanging, "it does not respond"
 		return r, true

@@ -143,11 +143,20 @@ func (w *worker) hasGivenUpMaster(r *diskset.Roster) bool {
 
 func (w *worker) silence() time.Duration { return time.Since(w.heardAt) }
 
+// hasStopped reports whether the process has been silent for too long. A disk that spins up can stop all of it: a goroutine
+// waits for a page of raft's mapped file, and the garbage collector makes all others wait for that one.
+func (w *worker) hasStopped() bool {
+	if w.report.MaySleep {
+		return w.silence() > killAfter
+	}
+	return w.silence() > resetAfter
+}
+
 // sight returns what is at the path. A process that does not report is taken to hang on its disk.
 func (w *worker) sight() diskset.Sight {
 	s := w.report.Sight
 	s.Path = w.path
-	if w.process != nil && w.silence() > resetAfter {
+	if w.process != nil && w.hasStopped() {
 		s.Trouble, s.Why = cluster.DiskHanging, "its process does not respond"
 	}
 	return s
@@ -162,7 +171,7 @@ func (w *worker) isStuck() bool { return w.sight().Trouble == cluster.DiskHangin
 // holdsUpClients reports whether its clients do better at another node. A master whose disk hangs cannot learn of
 // a new leader, and would refuse each retry on the same connection.
 func (w *worker) holdsUpClients() bool {
-	return w.silence() > resetAfter || w.isStuck() && !w.report.Ready
+	return w.hasStopped() || w.isStuck() && !w.report.Ready
 }
 
 // setStateOfNode is for a disk that works. It marks the disk as failing or starting unless its node runs without trouble.
