@@ -67,6 +67,7 @@ type Node struct {
 	LoneWrites uint64 // writes that it has lately acknowledged with one copy, where the replication asks for more
 	Floating   string // master.floating_address; "" for none
 	Holding    bool   // its host has that address now
+	VRRPPeers  string // the masters that its weedd-floating knows, with spaces between; "" unless that runs
 	OnDisk     bool   // it is one of the nodes of a host with the key disks
 	Alive      bool   // set by the receiver: gossip does not suspect the node of being dead
 }

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"weedd/cluster"
@@ -21,5 +22,38 @@ func TestEachFloatingAddressHasTheLivingHostsThatHoldIt(t *testing.T) {
 	const want = "[10.0.0.50 is not known to be held by any master 2001:db8::50 is held by 2001:db8::1 and 2001:db8::2]"
 	if fmt.Sprint(got) != want {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestAMasterTakesTheAddressOnlyOnceTheOthersKnowIt(t *testing.T) {
+	t.Parallel()
+	master := func(host, peers string) cluster.Node {
+		return cluster.Node{Internal: host + ":9332", Roles: cluster.RoleMaster, Version: cluster.ProtocolVersion, Alive: true, Ready: true, VRRPPeers: peers}
+	}
+	self := master("c", "")
+	group := []cluster.ViewMaster{{Address: "a:9332"}, {Address: "b:9333", Internal: "b:9332", Version: cluster.ProtocolVersion}}
+	for name, c := range map[string]struct {
+		change func(b *cluster.Node)
+		isOld  bool
+		waits  string
+	}{
+		"it knows this one":          {func(b *cluster.Node) { b.VRRPPeers = "a b c" }, false, ""},
+		"it knows a longer address":  {func(b *cluster.Node) { b.VRRPPeers = "a b cc" }, false, "master b does not know"},
+		"it stops, and still holds":  {func(b *cluster.Node) { b.Ready, b.Holding = false, true }, false, "master b does not know"},
+		"it starts with an old list": {func(b *cluster.Node) { b.Ready = false }, false, ""},
+		"it is down":                 {func(b *cluster.Node) { b.Alive = false }, false, ""},
+		"it runs no keepalived":      {func(b *cluster.Node) { b.VRRPPeers = "" }, false, ""},
+		"it has 0.5.0":               {func(b *cluster.Node) { b.VRRPPeers, b.Version = "", 5 }, true, "master b has a release before"},
+	} {
+		other := master("b", "a b")
+		c.change(&other)
+		plan := cluster.PlanFloating(self, group, []cluster.Node{other, self, {Internal: "v:9332", Roles: cluster.RoleVolume, Alive: true}})
+		if strings.Join(plan.Peers, " ") != "a b c" || plan.HasOldMaster != c.isOld || !strings.HasPrefix(plan.Waits, c.waits) || (plan.Waits == "") != (c.waits == "") {
+			t.Errorf("%s: %+v", name, plan)
+		}
+	}
+	group[0].Version = 5
+	if plan := cluster.PlanFloating(self, group, nil); !plan.HasOldMaster || plan.Waits != "" || len(plan.Peers) != 3 {
+		t.Errorf("alone, while a master with 0.5.0 is down: %+v", plan)
 	}
 }

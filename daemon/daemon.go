@@ -389,7 +389,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 		g.Go(func() error { return d.s3.serve(inner) })
 	}
 	if d.Self().Floating != "" {
-		g.Go(func() error { d.announceHolding(inner); return nil })
+		g.Go(func() error { d.serveFloating(inner); return nil })
+	} else if d.master != nil {
+		withdrawFloatingPlan()
 	}
 	g.Go(func() error { return d.watch(inner) })
 	g.Go(func() error { d.watchIdleDisks(inner); return nil })

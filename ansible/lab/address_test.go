@@ -31,7 +31,10 @@ func TestAddress(t *testing.T) {
 		{"a crash in the middle of a stop leaves nothing behind", r.interruptedStop, powerLost},
 		{"an upgrade restarts the holder last, and costs no request", r.upgrade, restarted},
 		{"the holder is lost and replaced, and the next one is taken out", r.changeMembers, hostLost},
-		{"the recipe without Ansible works", r.byHand, restarted},
+		{"a floating.env of 0.5.0 works without master.floating_address", r.releasedFile, restarted},
+		{"with that key, a host is replaced and one is added by hand, and no file is edited", r.changeMembersByHand, hostLost},
+		{"without floating.env, a host that starts beside no leader knows all masters", r.startWithoutLeader, slices.Concat(warnings.Died, warnings.AllStopped)},
+		{"a master whose nft fails says so, and takes the address unless its gate is closed", r.nftFails, append(slices.Clone(restarted), "nft fails")},
 	})
 }
 
@@ -141,7 +144,7 @@ func (r *reader) timeFault(x *story, f holderFault) noticed {
 // vary edits the variables that the page has written, with a script of sed.
 func (r *reader) vary(x *story, script string) {
 	x.t.Helper()
-	r.must(x, `sed -i '`+script+`' inventory/group_vars/weedd.yml`, `^$`)
+	r.must(x, `sed -i '`+script+`' ~/weedd-inventory/group_vars/weedd.yml`, `^$`)
 }
 
 func (r *reader) rollOutOn443(x *story) {
@@ -304,13 +307,10 @@ func (r *reader) upgrade(x *story) {
 
 func (r *reader) members(x *story, stay []string, leave ...string) {
 	x.members(stay, leave...)
-	r.must(x, "cp "+x.inventory+" inventory/hosts.yml", `^$`)
+	r.must(x, "cp "+x.inventory+" $ANSIBLE_INVENTORY", `^$`)
 }
 
 func (r *reader) changeMembers(x *story) {
-	without := func(host string) []string {
-		return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return h == host })
-	}
 	dead := hosts[x.holder()]
 	stay := without(dead)
 	before := x.keepaliveds(stay...)
@@ -319,6 +319,7 @@ func (r *reader) changeMembers(x *story) {
 	x.lab("start", "weedd4")
 	r.members(x, append(stay, "weedd4"), dead)
 	r.unnoticed(x, "replace.yml")
+	x.wantNeverHeld("weedd4")
 	if after := x.keepaliveds(stay...); after != before {
 		x.t.Errorf("keepalived was restarted; was\n%s\nis\n%s", before, after)
 	}
@@ -326,6 +327,7 @@ func (r *reader) changeMembers(x *story) {
 	x.lab("start", dead)
 	r.members(x, append(slices.Clone(hosts), dead))
 	r.unnoticed(x, "site.yml")
+	x.wantNeverHeld(dead)
 	leaving := hosts[x.holder()]
 	r.members(x, without(leaving), leaving)
 	r.unnoticed(x, "decommission.yml")
@@ -344,8 +346,8 @@ func (x *story) hasNoFloating(host string) {
 	}
 }
 
-// byHand replaces what Ansible has set up by the package's example, which the playbooks must then leave alone.
-func (r *reader) byHand(x *story) {
+// releasedFile replaces what Ansible has set up by the package's example, which the playbooks must then leave alone.
+func (r *reader) releasedFile(x *story) {
 	for _, h := range hosts {
 		example, err := os.Open("../../packaging/keepalived/floating.env")
 		if err != nil {

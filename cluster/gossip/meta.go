@@ -45,6 +45,7 @@ const longestID = 40
 //	the node's name                                        text; likewise
 //	its lone writes                                        uvarint; likewise, and 0 if there is no room for more
 //	its floating address                                   text; only if it has one
+//	the peers of its weedd-floating                        text; only if it has any, and there is room
 //
 // The flags are 1 for ready, 2 for no foreign volumes, 4 for stopping, 8 for returning, 16 for holding and 32 for a disk's node.
 // A text is preceded by its length, as a uvarint. Addresses on the host of the gossip address omit
@@ -88,6 +89,9 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	if n.Floating != "" {
 		tail = appendText(nil, n.Floating)
 	}
+	if n.Floating != "" && n.VRRPPeers != "" {
+		tail = appendText(tail, n.VRRPPeers)
+	}
 	if n.LoneWrites > 0 || tail != nil {
 		tail = append(binary.AppendUvarint(nil, n.LoneWrites), tail...)
 	}
@@ -101,8 +105,8 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	if tail != nil {
 		least += 1 + len(tail)
 	}
-	if least > maxMeta && n.LoneWrites > 0 {
-		n.LoneWrites = 0
+	if least > maxMeta && (n.LoneWrites > 0 || n.VRRPPeers != "") {
+		n.LoneWrites, n.VRRPPeers = 0, ""
 		return encodeMeta(n, started)
 	}
 	if least > maxMeta {
@@ -217,7 +221,7 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 	}
 	if s3, id, founding := r.text(), r.text(), r.number(); !r.bad { // else it has no part in S3
 		n.S3HTTP, n.MetadataID, n.Founding = fullAddr(s3, host), id, founding
-		n.Name, n.LoneWrites, n.Floating = r.text(), r.number(), r.text()
+		n.Name, n.LoneWrites, n.Floating, n.VRRPPeers = r.text(), r.number(), r.text(), r.text()
 	}
 	return n, started, nil
 }

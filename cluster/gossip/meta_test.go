@@ -22,7 +22,7 @@ func TestAPartInS3IsAnnouncedAtTheEnd(t *testing.T) {
 			continue
 		}
 		fitted++
-		got, _, err := decodeMeta("x", want.Gossip, append(b, "\x00\x00\x00and more"...))                             // no name, lone writes or floating address, and the fields of a later build
+		got, _, err := decodeMeta("x", want.Gossip, append(b, "\x00\x00\x00\x00and more"...))                         // no name, lone writes, floating address or peers, and the fields of a later build
 		want.Stranger, want.Denied, plain.Stranger, plain.Denied = got.Stranger, got.Denied, got.Stranger, got.Denied // they give way
 		released, _ := encodeMeta(plain, 1)
 		if err != nil || got != want || len(b) > maxMeta || !bytes.HasPrefix(b, released) {
@@ -60,7 +60,7 @@ func TestTheFloatingAddressIsAnnouncedAfterAllThatReleasesRead(t *testing.T) {
 	for _, plain := range []cluster.Node{{}, {S3HTTP: "10.0.0.1:443"}, {Name: "store-1", LoneWrites: 300}} {
 		plain.ID, plain.Gossip, plain.Holding, plain.OnDisk = "x", "10.0.0.1:7946", plain.Name == "", plain.Name != ""
 		want := plain
-		want.Floating = "10.0.0.50"
+		want.Floating, want.VRRPPeers = "10.0.0.50", "10.0.0.1 10.0.0.2"
 		released, _ := encodeMeta(plain, 1)
 		b, _ := encodeMeta(want, 1)
 		if got, _, err := decodeMeta("x", want.Gossip, b); err != nil || got != want || !bytes.HasPrefix(b, released) {

@@ -137,7 +137,7 @@ var keys = []key{
 	{name: "master.grpc", sample: "19333", field: func(c *Config) any { return &c.Master.GRPC },
 		doc: "The gRPC port, used by SeaweedFS's filer, S3 gateway, shell and tools. 0 disables it. The default\nis the http port + 10000, where those programs expect it. That default port is not opened if\nanother program uses it, or if master.files is false."},
 	{name: "master.floating_address", sample: `"192.168.100.50"`, field: func(c *Config) any { return &c.Master.FloatingAddress },
-		doc: "The IP address for clients that keepalived moves among the masters' hosts. weedd does not move it.\nIt reports which master holds it, and never takes it for its own. Use the same value on every master."},
+		doc: "The IP address for clients that moves among the masters' hosts, once you enable weedd-floating.service.\nweedd reports which master holds it, and never takes it for its own. Use the same value on every master."},
 	{name: "master.files", field: func(c *Config) any { return &c.Master.Files },
 		doc: "If false, the http port only reports the state of the cluster. Clients must then use other masters\nfor file ids, lookups and uploads."},
 	{name: "master.expect", min: 1, max: 7, field: func(c *Config) any { return &c.Master.Expect },

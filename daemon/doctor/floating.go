@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"weedd/daemon/config"
 )
@@ -15,10 +17,11 @@ import (
 // Floating is what concerns master.floating_address. The zero value means that the node has none.
 type Floating struct {
 	Address     string
-	OffSubnet   bool   // no subnet of this host contains it
-	Uncertified bool   // clients use it in their URLs, and the certificate lacks it
-	S3Host      string // the only address at which S3 listens; "" for all
-	Keepalived  Unit   // the unit that runs it
+	OffSubnet   bool     // no subnet of this host contains it
+	Uncertified bool     // clients use it in their URLs, and the certificate lacks it
+	S3Host      string   // the only address at which S3 listens; "" for all
+	Keepalived  Unit     // the unit that runs it
+	Troubles    []string // what weedd-floating says of itself, after it has run its health check
 }
 
 // InspectFloating gathers the facts about the floating address.
@@ -29,10 +32,26 @@ func InspectFloating(ctx context.Context, cfg config.Config) Floating {
 	local, _ := net.InterfaceAddrs() // the configuration could not have been loaded without them
 	f := aboutFloating(cfg, local)
 	f.Keepalived = showUnit(ctx, "weedd-floating")
+	if f.Keepalived.Active == "active" {
+		f.Troubles = askFloating(ctx)
+	}
 	if own := showUnit(ctx, "keepalived"); own.Active == "active" && f.Keepalived.Active == "inactive" && !f.Keepalived.Enabled {
 		f.Keepalived = own // the operator has configured keepalived without our unit
 	}
 	return f
+}
+
+// floatingCheckTimeout is more than the 4 s that weedd-floating gives its health check.
+const floatingCheckTimeout = 6 * time.Second
+
+func askFloating(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, floatingCheckTimeout)
+	defer cancel()
+	said, err := exec.CommandContext(ctx, "/usr/libexec/weedd-floating", "explain").Output()
+	if err != nil {
+		return []string{"its health check cannot be run: " + err.Error()}
+	}
+	return strings.FieldsFunc(string(said), func(r rune) bool { return r == '\n' })
 }
 
 func aboutFloating(cfg config.Config, local []net.Addr) Floating {
@@ -72,6 +91,9 @@ func checkFloating(f Facts, found *findings) {
 			found.warn(fmt.Sprintf("master.floating_address is %s here and %s at %s: the status cannot tell who holds it", a.Address, cmp.Or(o.State.Floating, "not set"), o.Name()),
 				"write the same address on all masters, then on each in turn: "+safeRestart)
 		}
+	}
+	for _, trouble := range a.Troubles {
+		found.warn("weedd-floating: "+trouble, "remove that cause; weedd-floating then goes on by itself")
 	}
 	if u := a.Keepalived; u.Name != "" && (u.Active != "active" || !u.Enabled) {
 		found.warn(u.Name+" is not running, or does not start at boot: without it this host cannot take the floating address",

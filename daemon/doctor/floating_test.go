@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"net"
 	"net/netip"
+	"reflect"
 	"testing"
 
 	"weedd/daemon/config"
@@ -33,7 +34,7 @@ func TestTheFloatingAddressIsHeldAgainstHostAndConfiguration(t *testing.T) {
 		var cfg config.Config
 		cfg.Master.FloatingAddress = netip.MustParseAddr(c.want.Address)
 		cfg.TLS.Cert, cfg.S3.PublicURL, cfg.S3.HTTP.Host = c.cert, c.publicURL, c.s3Host
-		if got := aboutFloating(cfg, local); got != c.want {
+		if got := aboutFloating(cfg, local); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -94,7 +94,7 @@ func (m *Role) CountVolumes() int {
 
 // Status implements masterhttp.Group.
 func (m *Role) Status() (lead string, self bool, all []string, maxVolume volume.ID) {
-	for _, v := range m.masters() {
+	for _, v := range m.Masters() {
 		all = append(all, v.Address)
 		if v.Leader {
 			lead, self = v.Address, v.ID == m.self
@@ -107,8 +107,8 @@ func (m *Role) Status() (lead string, self bool, all []string, maxVolume volume.
 // Stats implements masterhttp.Group.
 func (m *Role) Stats() map[string]string { return m.group.Stats() }
 
-// masters lists the members of the group by public address.
-func (m *Role) masters() (out []cluster.ViewMaster) {
+// Masters lists the members of the group by public address.
+func (m *Role) Masters() (out []cluster.ViewMaster) {
 	for _, mem := range m.group.Members() {
 		out = append(out, m.viewOf(mem))
 	}
@@ -133,7 +133,7 @@ func (m *Role) viewOf(mem consensus.Member) cluster.ViewMaster {
 
 func (m *Role) viewMasters() ([]cluster.ViewMaster, uint64) {
 	term, _ := strconv.ParseUint(m.group.Stats()["term"], 10, 64)
-	masters := m.masters()
+	masters := m.Masters()
 	for i := range masters {
 		masters[i].ClockMS = m.clock.Offset(masters[i].ID).Round(time.Second).Milliseconds()
 	}

@@ -28,7 +28,7 @@ func (m *Role) Collectors() []prometheus.Collector {
 }
 
 func (m *Role) countVoters() (all, alive int) {
-	for _, v := range m.masters() {
+	for _, v := range m.Masters() {
 		all += oneIf(v.Voter)
 		alive += oneIf(v.Voter && v.Alive)
 	}

@@ -63,7 +63,7 @@ func (c ringClients) Leads(ctx context.Context) (leader cluster.ViewMaster, self
 			self = !c.group.LastLedAt().Before(asked)
 		}
 		if self || !c.group.Leading() && c.group.HeardLeaderWithin(time.Since(asked)) {
-			all := c.masters()
+			all := c.Masters()
 			i := slices.IndexFunc(all, func(v cluster.ViewMaster) bool { return v.Leader })
 			if i >= 0 && all[i].Version >= ringVersion { // an older master has no gRPC port
 				return all[i], self, nil

@@ -239,7 +239,7 @@ func (m *Role) Start(s Services) http.Handler {
 	masterpeer.Register(s.RPC, service{m.leader, m})
 	if s.GRPC != nil {
 		mastergrpc.New(mastergrpc.Options{
-			Master: m.master, Masters: m.masters, Clients: ringClients{m}, Ping: s.Ping, Log: m.opts.Log, Version: s.API.Version, Access: s.API.Access,
+			Master: m.master, Masters: m.Masters, Clients: ringClients{m}, Ping: s.Ping, Log: m.opts.Log, Version: s.API.Version, Access: s.API.Access,
 			DefaultReplication: cfg.Master.DefaultReplication, VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
 		}).Register(s.GRPC)
 	}

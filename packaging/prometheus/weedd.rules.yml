@@ -93,8 +93,8 @@ groups:
         annotations:
           summary: "{{ $value }} masters hold the floating address {{ $labels.address }}"
           description: >-
-            Its clients' connections may break. Let VRRP (IP protocol 112) pass between the hosts, and list all
-            masters in /etc/weedd/floating.env on each.
+            Its clients' connections may break. Let VRRP (IP protocol 112) pass between the hosts. While a master
+            has 0.5.0, also list all masters in /etc/weedd/floating.env on each.
           command: "ip address show to {{ $labels.address }}; journalctl -u weedd-floating -n 50 # on the hosts of the masters"
 
       - alert: WeeddFilesUnavailable

@@ -8,6 +8,7 @@
     install_recommends: false
   when: "'can float' not in weedd_host.stdout_lines and not ansible_check_mode" # a dry run fetches no package lists
 
+# A later release needs the file only beside 0.5.0, and for a downgrade to it.
 - name: Write the settings of the floating address
   ansible.builtin.template:
     src: floating.env.j2
@@ -17,8 +18,10 @@
     mode: "0644"
 
 - name: Find out whether keepalived has these settings
-  ansible.builtin.command:
-    argv: [cmp, /etc/weedd/floating.env, /run/keepalived-weedd/floating.env]
+  ansible.builtin.shell:
+    cmd: grep -q ^FOLLOWS= "$LOADED" || cmp /etc/weedd/floating.env "$LOADED" # after 0.5.0 it follows them by itself
+  environment:
+    LOADED: /run/keepalived-weedd/floating.env
   register: weedd_floating_loaded
   changed_when: false
   failed_when: false
