@@ -1,9 +1,14 @@
 package daemon
 
 import (
+	"cmp"
 	"net/http"
+	"net/netip"
 	"path"
 	"strings"
+
+	"weedd/daemon/config"
+	"weedd/daemon/s3/api"
 )
 
 // onlyConsole passes the console's requests to the handler of the master's port, and no others.
@@ -22,3 +27,13 @@ func onlyConsole(master http.Handler) http.Handler {
 }
 
 func isConsolePath(p string) bool { return strings.HasPrefix(p+"/", "/ui/files/") }
+
+// consolePort returns the host's port for the console. On a host with disks, that is not this node's own.
+func consolePort(cfg config.Config) api.ConsolePort {
+	addr := cmp.Or(cfg.ConsoleAddr(), cfg.Master.HTTP.Behind, cfg.MasterAddr())
+	if strings.HasPrefix(addr, ":") {
+		addr = "0.0.0.0" + addr
+	}
+	at, _ := netip.ParseAddrPort(addr) // names have been resolved
+	return api.ConsolePort{At: at, IsOwn: cfg.ConsoleAddr() != ""}
+}

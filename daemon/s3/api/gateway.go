@@ -47,6 +47,7 @@ type Options struct {
 	Domains   []string // a host BUCKET.DOMAIN names a bucket
 	PublicURL string   // where clients reach S3; may be ""
 	Websites  Websites
+	Console   ConsolePort
 	Issuers   *issuer.Set  // nil for none
 	Access    access.Rules // for its lists of addresses, and its clock
 	// AuthorityKey is the configuration key that makes clients need a certificate; "" if they need none.
@@ -128,6 +129,9 @@ func (g *Gateway) ServeHTTP(rw http.ResponseWriter, hr *http.Request) {
 	at := g.domains.address(hr.Host, hr.URL.Path)
 	if check := g.healthCheck(hr, at); check != nil {
 		g.frame.Uncounted(check).ServeHTTP(rw, hr)
+		return
+	}
+	if g.leadToConsole(rw, hr, at) {
 		return
 	}
 	continueEmptyBody(rw, hr)
@@ -289,13 +293,17 @@ func (g *Gateway) admit(w *response, r *http.Request) error {
 	switch {
 	case g.opts.Access.CheckAddress(r) != nil:
 		return s3error.New(s3error.AccessDenied, "This address is not in access.allow.")
-	case g.opts.AuthorityKey != "" && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0):
+	case g.lacksCertificate(r):
 		w.Header().Set("Connection", "close") // only a new handshake can bring a certificate
 		return s3error.New(s3error.AccessDenied, "This port needs a client certificate from the authority in %s.", g.opts.AuthorityKey)
 	case web.WantsServiceWorker(r) && !w.isWebsite:
 		return s3error.New(s3error.AccessDenied, "An object cannot be a service worker, which could intercept requests for other objects.")
 	}
 	return g.metadata.admit()
+}
+
+func (g *Gateway) lacksCertificate(r *http.Request) bool {
+	return g.opts.AuthorityKey != "" && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0)
 }
 
 // resolve parses the address and the signature of r, fills in its query, claim and anonymous caller,

@@ -4,10 +4,10 @@ import { button, el, errorBox, fill, textInput } from './dom.js';
 // ask shows a form, and resolves when it is closed. Its action calls run with a signal that ends on
 // closing. An error of run keeps the form open. Without an action the dialog only informs. It
 // replaces one that is open.
-export function ask({ title, body, action, isDangerous, run }) {
+export function ask({ title, body, action, isDangerous, run, dismissal = action ? 'Cancel' : 'Close' }) {
   const closing = new AbortController(), problem = el('div', {});
   const submit = action && el('button', { class: isDangerous ? 'danger' : 'primary' }, action);
-  const cancel = button(action ? 'Cancel' : 'Close', () => dialog.close(), { autofocus: isDangerous });
+  const cancel = button(dismissal, () => dialog.close(), { autofocus: isDangerous });
   const dialog = el('dialog', { 'aria-label': title }, el('form', { onsubmit }, el('h2', {}, title), body, problem, el('div', { class: 'actions' }, cancel, submit)));
 
   async function onsubmit(event) {

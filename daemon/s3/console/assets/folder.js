@@ -9,6 +9,7 @@ import { objectPanel } from './object.js';
 import { rewind } from './rewind.js';
 import { go, href } from './route.js';
 import { selectionBar } from './selection.js';
+import { showUnfinished } from './unfinished.js';
 import { publicBadge, replicaBadge, usageText } from './usage.js';
 
 export function folderView(client, uploads, place, signal) {
@@ -30,7 +31,7 @@ export function folderView(client, uploads, place, signal) {
   }
 
   function showFacts() {
-    const asked = newestFacts = bucketFacts(client, bucket, prefix);
+    const asked = newestFacts = bucketFacts(client, bucket, prefix, showFacts);
     asked.then(content => asked === newestFacts && fill(facts, content));
   }
 
@@ -116,12 +117,13 @@ function breadcrumbs({ bucket, prefix, deleted }) {
 }
 
 // bucketFacts leaves out what the key may not know.
-async function bucketFacts(client, bucket, prefix) {
+async function bucketFacts(client, bucket, prefix, onChange) {
   const results = await Promise.allSettled([client.usage(bucket, prefix), client.versioning(bucket), client.defaultLock(bucket), client.folders(bucket)]);
   const [usage, versioning, lock, folders] = results.map(result => result.value), badge = (...content) => el('span', { class: 'badge' }, content);
   const period = lock?.years ? count(Number(lock.years), 'year') : count(Number(lock?.days), 'day');
   return [
     usage && el('span', {}, `In the bucket: ${usageText(usage)}`), publicBadge(usage?.publicBy), replicaBadge(usage?.isReplica),
+    usage?.uploads && button(count(usage.uploads, 'unfinished upload'), () => showUnfinished({ client, bucket, prefix: folders?.length ? prefix : '', onChange }), { class: 'link' }),
     folders?.length && el('span', { class: 'badge guest', title: 'This key may use only a part of the bucket.' }, folders.length > 1 ? 'some folders only' : 'one folder only'),
     versioning && badge(versioning === 'Enabled' ? 'keeps versions' : 'versions suspended'),
     lock && badge(icon('lock'), lock.mode ? `${lock.mode.toLowerCase()}, ${period}` : 'object lock'),

@@ -3,8 +3,8 @@
 //   the client of S3   s3.js, relay.js, credentials.js, session.js, signer.js, sha256.js, xml.js, upload.js
 //   views              signin.js, buckets.js, folder.js with listing.js, entries.js and selection.js, object.js with preview.js and versions.js
 //   a bucket's view    settings.js with general.js, access.js, policy.js, lifecycle.js, cors.js, notifications.js, rules.js, documents.js, inputs.js
-//   views for admins   admin.js, person.js, cluster.js, keys.js, key.js with keypolicies.js, quotas.js, backups.js
-//   dialogs            archive.js, bucketsettings.js, delete.js, rename.js, rewind.js, share.js, tags.js, targets.js
+//   views for admins   admin.js, adminkey.js, person.js, cluster.js, keys.js, key.js with keypolicies.js, quotas.js, backups.js
+//   dialogs            archive.js, bucketsettings.js, delete.js, rename.js, rewind.js, share.js, tags.js, targets.js, unfinished.js
 //   parts              dom.js, dialog.js, files.js, format.js, mediatype.js, pagedtable.js, route.js, slots.js, tally.js, uploads.js, usage.js
 //
 // A view is {node, title}, with move(place) if it can show another place without being made anew.
@@ -78,7 +78,7 @@ function makeView(place, signal) {
   if (page && may[page.needs]) return page.view(place);
   if (!may.files) return signInView({ withKey, withSession, withToken, hasEnded: session !== undefined, isUploading: uploads.isBusy });
   if (page) return forAdminsView(page.label, showAnew);
-  if (!place.bucket) return withAdvice(bucketsView(client.until(signal)));
+  if (!place.bucket) return withAdvice(bucketsView(client.until(signal), session.admin && session.keyName));
   return place.settings ? settingsView(client.until(signal), place.bucket) : folderView(client.until(signal), uploads, place, signal);
 }
 

@@ -3,7 +3,7 @@ import { credentials } from './credentials.js';
 import { addressOf, noResponse, Refusal, refusalOf, send } from './relay.js';
 
 /** @import { Session } from './session.js' */
-/** @typedef {{query?: Record<string, string | number>, body?: string, signal?: AbortSignal}} Call */
+/** @typedef {{query?: Record<string, string | number>, body?: string, signal?: AbortSignal, headers?: Record<string, string>}} Call */
 
 // The token cannot be revoked, so it is in this variable alone.
 let token = '';
@@ -32,8 +32,8 @@ export function useSession(next) {
 }
 
 /** @param {string} method @param {string} path @param {Call} call */
-function fetchUnsigned(method, path, { query = {}, body, signal }, bearer = token) {
-  const address = addressOf(path), headers = { 'content-type': 'application/json', ...bearer && { authorization: `Bearer ${bearer}` } };
+function fetchUnsigned(method, path, { query = {}, body, signal, headers: more }, bearer = token) {
+  const address = addressOf(path), headers = { 'content-type': 'application/json', ...more, ...bearer && { authorization: `Bearer ${bearer}` } };
   for (const [name, value] of Object.entries(query)) address.searchParams.set(name, String(value));
   return fetch(address, { method, headers, body, signal }).catch(() => Promise.reject(signal?.reason ?? noResponse()));
 }

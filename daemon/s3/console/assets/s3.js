@@ -92,6 +92,13 @@ export class Client {
     return { entries: [...foldersOf(xml), ...xml.all('Version', 'DeleteMarker').map(entryOf)], next };
   }
 
+  // listUploads returns the first multipart uploads that are neither completed nor aborted.
+  async listUploads(bucket, prefix) {
+    const xml = await this.#get({ bucket }, { uploads: '', prefix, 'encoding-type': 'url', 'max-uploads': 100 });
+    const uploads = xml.all('Upload').map(e => ({ key: decodeKey(e.text('Key')), uploadId: e.text('UploadId'), begun: new Date(e.text('Initiated')) }));
+    return { uploads, hasMore: xml.text('IsTruncated') === 'true' };
+  }
+
   async head(object) { return (await this.send('HEAD', object)).headers; }
 
   async read(object, options) { return (await this.send('GET', object, { ...options, raw: true })).bytes; }

@@ -1,12 +1,19 @@
 // The view that asks for a key or the admin's token, or sends a person to a provider.
+import { offerAdminKey } from './adminkey.js';
 import { button, el, errorBox, field, fill, heading, textInput } from './dom.js';
-import { may, useToken } from './person.js';
+import { holdsToken, may, useToken } from './person.js';
 import { isBack, leaveFor, providers, sessionsAtHand, visit } from './session.js';
 
 /** @import { Session } from './session.js' */
 
 // A token is that of a store with S3 alone, or a JWT.
 const tokenPrefix = 'weedd-admin-', tokenForm = /^(Bearer )?(weedd-admin-[0-9a-f]{64}|[\w-]+\.[\w-]+\.[\w-]+)$/;
+
+const accessKeyForm = /^[!-~]+$/;
+const unknownAccessKey = 'No key has this access key. Give the access key, and not the key’s name; weedd s3 key list shows both.';
+
+/** A name with a comma or a slash makes the signature unreadable. @param {{code?: string, message: string}} error */
+const isUnknown = ({ code, message }) => code === 'AuthorizationHeaderMalformed' || code === 'InvalidAccessKeyId' && message.includes('does not exist');
 
 /**
  * @typedef {object} SignIn
@@ -21,7 +28,7 @@ const tokenPrefix = 'weedd-admin-', tokenForm = /^(Bearer )?(weedd-admin-[0-9a-f
 export function signInView({ withKey, withSession, withToken, hasEnded, isUploading }) {
   // The inputs have no names, so no form can ever send them.
   const hasProviders = Object.keys(providers).length > 0;
-  const accessKey = textInput({ id: 'access-key', autocomplete: 'username', autofocus: !hasProviders, pattern: '\\s*[!-~]+\\s*' });
+  const accessKey = textInput({ id: 'access-key', autocomplete: 'username', autofocus: !hasProviders });
   const secret = textInput({ id: 'secret', type: 'password', autocomplete: 'current-password', required: true });
   const ended = `Your session has ended. Sign in again${isUploading ? ', and your uploads go on' : ''}.`;
   const problem = el('div', {}, hasEnded && el('p', { role: 'alert' }, ended)), body = el('fieldset', { class: 'stack' });
@@ -46,7 +53,8 @@ export function signInView({ withKey, withSession, withToken, hasEnded, isUpload
       const id = accessKey.value.trim(), text = secret.value.trim();
       if (tokenForm.test(text) && (!id || text.startsWith(tokenPrefix))) return useToken(text).then(withToken);
       if (!id) throw new Error('Give the access key too. Only the admin’s token needs none.');
-      return withKey(id, text);
+      if (!accessKeyForm.test(id)) throw new Error(unknownAccessKey);
+      return withKey(id, text).catch(error => Promise.reject(isUnknown(error) ? new Error(unknownAccessKey) : error));
     });
   }
 
@@ -58,12 +66,14 @@ export function signInView({ withKey, withSession, withToken, hasEnded, isUpload
       sessions.map(session => button(session.keyName, () => withSession(session), {})));
   }
 
+  const offersKey = holdsToken() || may.operate && !hasEnded;
   const choices = [
+    offersKey && offerAdminKey(withKey, run),
     Object.entries(providers).map(([issuer, name]) => button(`Sign in with ${name}`, () => run(() => isUploading ? visit(issuer, () => run(resume)) : leaveFor(issuer)), { class: 'primary' })),
     hasProviders && el('p', { class: 'small soft or' }, 'or with a key'),
     el('form', { onsubmit }, field('Access key', accessKey), field('Secret', secret, 'It is never stored.'),
-      el('button', { class: !hasProviders && 'primary' }, 'Sign in')),
-    el('p', { class: 'small soft' }, may.manage ? ['No key yet? Add one under ', el('a', { href: '#keys' }, 'Keys'), '.']
+      el('button', { class: !hasProviders && !offersKey && 'primary' }, 'Sign in')),
+    el('p', { class: 'small soft' }, may.manage ? ['Keys for applications are under ', el('a', { href: '#keys' }, 'Keys'), '.']
       : ['No key yet? Ask an admin. If that is you, give the token from ', el('code', {}, 'weedd token'), ' as the secret.']),
   ];
   if (isBack()) run(resume);

@@ -55,6 +55,11 @@ const steps = {
     await tab.open(root);
     await tab.shows('Sign in', 'h1');
     await hasTabs();
+    for (const name of [names.app, 'nobody', 'a,b/c', 'Jürgen M']) {
+      await tab.page.reload();
+      await tab.signIn({ ...app, accessKey: name });
+      await tab.shows('Give the access key, and not the key’s name', '[role=alert]');
+    }
     await audit('one-sign-in');
     await tab.signIn(app);
     await tab.shows(`Key ${names.app}`, '#account');
@@ -105,6 +110,12 @@ const steps = {
     await audit('admin-cluster');
     await tab.page.evaluate(name => [...document.querySelector('iframe').contentDocument.links].find(link => link.text === name).click(), names.bucket);
     await tab.shows('AccessDenied', '#listing');
+    await tab.link('Files').click();
+    await tab.button(`Let this key read ${names.bucket}`).waitFor();
+    await audit('closed-bucket');
+    await tab.button(`Let this key read ${names.bucket}`).click();
+    await tab.lists('film.bin');
+    assert.match(weedd('events'), new RegExp(`${names.bucket}.*in the console, with admin key "${names.boss}"`));
     weedd('s3', 'key', 'disable', names.boss);
     await tab.link('Keys').click();
     await tab.shows('Your session has ended', '[role=alert]');
@@ -119,6 +130,34 @@ const steps = {
     await tab.link('Cluster').click();
     await frameShows(names.bucket);
     assert.equal(await stored(), '[{},{},""]');
+  },
+
+  async 'the token makes an admin key for the files, after a warning'() {
+    await tab.link('Files').click();
+    await tab.shows('only keys have rights on files', 'main');
+    await audit('token-files');
+    await tab.page.route('**/cluster/s3/keys', route => route.request().headers()['weedd-keep-way-back'] ? route.fulfill({ status: 428 }) : route.continue());
+    await tab.button('Make an admin key, and sign in').click();
+    await tab.shows('cannot be downgraded', 'dialog');
+    await tab.button('Make the key').click();
+    await tab.shows('The secret of admin', 'dialog');
+    await tab.shows('Admin key admin', '#account');
+    await audit('new-admin-key');
+    await tab.confirm('Close');
+    await tab.button(`Let this key read ${names.bucket}`).waitFor();
+    await signOut();
+  },
+
+  async 'a bucket shows its unfinished uploads'() {
+    await (await clientOf(setup.master, app))('POST', `/${names.bucket}/half <b>.bin`, { query: { uploads: '' } });
+    await tab.go(`#/${names.bucket}/`);
+    await tab.signIn(app);
+    await tab.button('1 unfinished upload').click();
+    await tab.shows('half <b>.bin', 'dialog tr');
+    await audit('unfinished');
+    await tab.button('Abort half <b>.bin').click();
+    await tab.confirm('Abort');
+    await tab.button('1 unfinished upload').waitFor({ state: 'detached' });
     await signOut();
   },
 
@@ -128,6 +167,13 @@ const steps = {
     await tab.signIn(app);
     await tab.lists('film.bin');
     assert.equal(await stored(), '[{},{},""]');
+  },
+
+  async 'the port of S3 leads to the console'() {
+    tab.context.removeAllListeners('request'); // it leaves the origin
+    await tab.open(`http://${setup.master}:9000/`);
+    await tab.shows('Sign in', 'h1');
+    assert.equal(tab.page.url(), `http://${setup.master}:9333/ui/files`);
   },
 };
 
