@@ -13,6 +13,7 @@ const (
 	DisksToSurviveTwo                  = 6
 	ThreeDisks        volume.Placement = 2 // the replication 002
 	SurviveTwoVersion                  = 6 // of the protocol
+	hostDisksVersion                   = 5
 )
 
 // MastersToSurvive returns how many masters keep a majority without so many.
@@ -247,4 +248,15 @@ func (h *HostDisks) FaultProblems() (problems []ViewProblem) {
 		problems = append(problems, ViewProblem{Severity: SeverityError, What: d.Fault(), First: d.HowToBringBack()})
 	}
 	return problems
+}
+
+// NeededVersion returns the first protocol version whose releases can open these disks; 0 if h is nil.
+func (h *HostDisks) NeededVersion() uint8 {
+	switch {
+	case h == nil:
+		return 0
+	case h.SurvivesTwo:
+		return SurviveTwoVersion
+	}
+	return hostDisksVersion
 }

@@ -44,6 +44,8 @@ type View struct {
 	Floating []ViewFloating `json:"floating_addresses,omitempty"`
 	// Survives says in words which loss a cluster on one host survives. It is "" if there are several hosts.
 	Survives string `json:"survives,omitempty"`
+	// HostsSurvive is Survives for a cluster on several hosts.
+	HostsSurvive string `json:"hosts_survive,omitempty"`
 	// Disks is nil unless a host with the key disks is up. Such a host joins no cluster, so there is at most one.
 	Disks *HostDisks `json:"host_disks,omitempty"`
 	// Summary is nil if Volumes and Foreign are complete. Otherwise they have what a ViewQuery
@@ -75,6 +77,8 @@ type ViewWork struct {
 type ViewSpace struct {
 	Available int64 `json:"available"` // bytes that copies and shards can take beside the reserves
 	Freeable  int64 `json:"freeable"`  // the part of these that compactions free when it is needed
+	Usable    int64 `json:"usable"`    // bytes of new data that fit into them
+	Copies    int   `json:"copies"`    // in which that data is kept, by the default replication
 }
 
 // UnknownSeconds is the ViewWork.Seconds of work whose rate is not known yet.

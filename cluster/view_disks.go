@@ -103,6 +103,7 @@ const mountFormerDisk = "mount a disk that had it at a free path of the key disk
 // adviceForDisks has pairs: advice for hosts, and what takes its place if the cluster is the disks of one host.
 var adviceForDisks = []string{
 	"add a disk or a volume server", "add a disk with weedd disk add",
+	"replace what was lost, add a node,", "run weedd disk replace or weedd disk add,",
 	"add a volume server", "add a disk with weedd disk add",
 	"bring back a disk or data directory that has a copy in sync, and nothing else is needed", mountFormerDisk,
 	"bring back the nodes or disks that had them, and nothing else is needed", mountFormerDisk,

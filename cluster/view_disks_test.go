@@ -11,7 +11,7 @@ import (
 func TestAdviceForDisksReplacesWhatIsSaid(t *testing.T) {
 	t.Parallel()
 	var sources strings.Builder
-	for _, pattern := range []string{"leader/*.go", "../daemon/s3/metadata/metarole/*.go"} {
+	for _, pattern := range []string{"leader/*.go", "placement/shards_waits.go", "../daemon/s3/metadata/metarole/*.go"} {
 		names, _ := filepath.Glob(pattern)
 		for _, name := range names {
 			text, err := os.ReadFile(name)

@@ -96,6 +96,15 @@ type ViewFact struct{ Label, Text string }
 // Facts returns the lines about S3 for weedd status and the page.
 func (s ViewS3) Facts() []ViewFact { return append(s.storeFacts(), s.targetFacts()...) }
 
+// Stored says what the buckets hold; "" if that is not known. s may be nil.
+func (s *ViewS3) Stored() string {
+	if s == nil || !s.IsServed() || s.Contents == nil {
+		return ""
+	}
+	c := s.Contents
+	return fmt.Sprintf("%d in %s, %s; %s of deleted data not yet freed", c.Objects, volume.Count(c.Buckets, "bucket"), Bytes(c.Bytes), Bytes(c.GarbageBytes))
+}
+
 func (s ViewS3) storeFacts() []ViewFact {
 	if s.IsPending() {
 		return []ViewFact{{"S3", "requests wait: " + s.whyUnserved()}}
@@ -112,11 +121,8 @@ func (s ViewS3) storeFacts() []ViewFact {
 		metadata = fmt.Sprintf("%s leads, %s, %s on its disk", s.Members[i].Address, metadata, Bytes(s.Members[i].Size))
 	}
 	facts := []ViewFact{{"S3", at}, {"metadata", metadata}}
-	if c := s.Contents; c != nil {
-		facts = append(facts, ViewFact{"objects", fmt.Sprintf("%d in %s, %s; %s of deleted data not yet freed", c.Objects, volume.Count(c.Buckets, "bucket"), Bytes(c.Bytes), Bytes(c.GarbageBytes))})
-		if c.ActiveKey != "" {
-			facts = append(facts, ViewFact{"encryption", "on for new objects, with key " + c.ActiveKey})
-		}
+	if c := s.Contents; c != nil && c.ActiveKey != "" {
+		facts = append(facts, ViewFact{"encryption", "on for new objects, with key " + c.ActiveKey})
 	}
 	return facts
 }

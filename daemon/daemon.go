@@ -66,6 +66,8 @@ type Options struct {
 	Reload <-chan func() config.Config
 	// Ready is called once, when the node first serves all it should. May be nil.
 	Ready func()
+	// ReadyAwaitsS3 delays that call until S3 is served too, for some seconds at most.
+	ReadyAwaitsS3 bool
 	// Failing is called when something essential has failed, before the node stops:
 	// stopping may hang for ever on a disk that hangs. May be nil.
 	Failing func(error)

@@ -72,10 +72,12 @@ func (d *Daemon) watch(ctx context.Context) error {
 
 // announced is what was last reported.
 type announced struct {
-	status     string
-	ready      bool
-	wasReady   bool
-	watchdogAt time.Time
+	status       string
+	ready        bool
+	wasReady     bool
+	readyAt      time.Time // when it first was
+	hasToldReady bool
+	watchdogAt   time.Time
 
 	noForeign bool
 }
@@ -99,11 +101,25 @@ func (d *Daemon) announceChanges(s *announced) {
 		d.mesh.SetSelf(func(n *cluster.Node) { n.Ready, n.NoForeign = ready, noForeign })
 	}
 	if s.ready && !s.wasReady {
-		s.wasReady = true
+		s.wasReady, s.readyAt = true, time.Now()
+	}
+	if s.wasReady && !s.hasToldReady && !d.awaitsS3(s.readyAt) {
+		s.hasToldReady = true
 		if d.opts.Ready != nil {
 			d.opts.Ready()
 		}
 	}
+}
+
+// s3Patience is how long Options.Ready may wait for S3. An election of the metadata takes less.
+const s3Patience = 3 * time.Second
+
+func (d *Daemon) awaitsS3(readyAt time.Time) bool {
+	if !d.opts.ReadyAwaitsS3 || d.s3 == nil || time.Since(readyAt) > s3Patience {
+		return false
+	}
+	v := d.master.metadata.View()
+	return v == nil || !v.IsServed()
 }
 
 // reload applies the new configuration. systemd counts the reload as done with the

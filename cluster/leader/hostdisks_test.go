@@ -400,6 +400,33 @@ func TestOneHostWithSingleCopiesIsToldWhatADeadDiskCosts(t *testing.T) {
 	})
 }
 
+func TestTheStatusPromisesAHostOnlyWhenThatIsTrue(t *testing.T) {
+	in(t, func(t *testing.T) {
+		says := func(l *lab, want string) {
+			t.Helper()
+			l.sees(want, func([]cluster.ViewProblem) bool { return strings.HasPrefix(fmt.Sprint(l.view().Survival()), "{"+want) })
+		}
+		mastersOn := func(hosts ...string) (all []cluster.ViewMaster) {
+			for i, host := range hosts {
+				all = append(all, cluster.ViewMaster{ID: cluster.NodeID(fmt.Sprint("m", i+1)), Address: fmt.Sprint(host, ":", 9333+i), Voter: true, Alive: true})
+			}
+			return all
+		}
+		l := withFiles(t, 1, "a", "b", "c")
+		l.setMasters(mastersOn("a", "b", "c")...)
+		says(l, "at risk if a host is lost: some data is kept on only one") // as that of the next upload would be
+		l.replication = 1
+		l.repairSoon()
+		says(l, "survives the loss of any one host")
+		l.setMasters(mastersOn("a", "a", "b")...)
+		says(l, "at risk if a host is lost: too few masters")
+		l.setMasters(mastersOn("a", "b", "c")...)
+		l.kill("b")
+		l.kill("c")
+		says(l, "perhaps at risk if a host is lost")
+	})
+}
+
 func TestTheStatusPromisesADiskOnlyWhenThatIsTrue(t *testing.T) {
 	t.Parallel()
 	const promise = "any one disk, not this host"

@@ -125,7 +125,7 @@ func dropHopelessEstimate(v *cluster.View) {
 	case v.Repair.Copies == 0:
 	case slices.ContainsFunc(v.Problems, isUnreadable):
 		v.Repair.Seconds, v.Repair.Waits = cluster.UnknownSeconds, "a copy to read from"
-	case slices.ContainsFunc(v.Problems, lacksPlace):
+	case slices.ContainsFunc(v.Problems, lacksPlace), v.IsOnlyDisks() && v.Disks.Widest > len(v.Disks.Members())-len(v.Disks.Faulty()):
 		v.Repair.Seconds, v.Repair.Waits = cluster.UnknownSeconds, "a new disk, or for room"
 	}
 }

@@ -54,24 +54,49 @@ func (s *spaceState) freeableOn(node volume.NodeID) (byDir map[string]int64) {
 }
 
 // sum adds up the disks of the nodes that are alive. Each file system counts once.
-func (s *spaceState) sum(nodes []cluster.ViewNode) (space cluster.ViewSpace) {
+func (s *spaceState) sum(nodes []cluster.ViewNode, copies int) (space cluster.ViewSpace) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	counted := map[string]bool{}
+	isUsable := func(n cluster.ViewNode, d volume.DiskReport) bool { return n.Alive && (d.Fenced == "" || d.Full) }
+	sharers := map[string]int64{} // how many directories each known file system has
 	for _, n := range nodes {
 		for _, d := range n.Disks {
-			if !n.Alive || d.Fenced != "" && !d.Full {
-				continue
+			if isUsable(n, d) && d.Device != "" {
+				sharers[d.Device]++
 			}
-			space.Freeable += s.freeable[placement.Location{Node: n.ID, Dir: d.Dir}]
-			if d.Device == "" || !counted[d.Device] {
-				space.Available += max(int64(d.FreeB)-int64(d.MinFreeB), 0)
-			}
-			counted[d.Device] = true
 		}
 	}
-	space.Available += space.Freeable
+	ofNodes := make([]int64, len(nodes))
+	for i, n := range nodes {
+		for _, d := range n.Disks {
+			if !isUsable(n, d) {
+				continue
+			}
+			freeable := s.freeable[placement.Location{Node: n.ID, Dir: d.Dir}]
+			space.Freeable += freeable
+			ofNodes[i] += freeable + max(int64(d.FreeB)-int64(d.MinFreeB), 0)/max(sharers[d.Device], 1)
+		}
+		space.Available += ofNodes[i]
+	}
+	space.Usable, space.Copies = usable(ofNodes, copies), copies
 	return space
+}
+
+// usable returns how many bytes fit if each is kept on so many of the nodes, which have this much room. A node
+// takes only one copy, so the room of one that is much larger than the others is of no use.
+func usable(room []int64, copies int) int64 {
+	slices.Sort(room)
+	var sum int64
+	for _, r := range room {
+		sum += r
+	}
+	for _, largest := range slices.Backward(room) {
+		if largest <= sum/int64(copies) {
+			break
+		}
+		sum, copies = sum-largest, copies-1
+	}
+	return sum / int64(copies)
 }
 
 // fillShortfalls sets ViewNode.Shortfall on a host with the key disks. observed may lack its volumes.

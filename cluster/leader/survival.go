@@ -23,6 +23,29 @@ func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 	return ""
 }
 
+// survivalOfHosts returns View.HostsSurvive for a view that has its totals.
+func survivalOfHosts(v *cluster.View, usual volume.Placement, depending singleHostCount) string {
+	voters := slices.DeleteFunc(slices.Clone(v.Masters), func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive })
+	onHost, mostOnOne := map[string]int{}, 0
+	for _, m := range voters {
+		onHost[hostOf(m.Address)]++
+		mostOnOne = max(mostOnOne, onHost[hostOf(m.Address)])
+	}
+	switch lacking := v.Summary.NotWhole; {
+	case len(v.Nodes) == 0 || v.IsOneHost():
+		return ""
+	case usual.Copies() == 1 || depending.hosts == nil || depending.single+depending.together > 0:
+		return "not every lost host: some data is kept on only one"
+	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
+		return "not known yet: the new leader is waiting for reports"
+	case spareMasters(v, voters) < mostOnOne:
+		return "not every lost host: too few masters would be left, so uploads and S3 would stop"
+	case lacking > 0:
+		return fmt.Sprintf("perhaps no further host yet: %s %s copies or shards", volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
+	}
+	return "the loss of any one host"
+}
+
 // survivalOfDisks says that a host with the key disks survives the loss of any one or two, or else the first reason why it does not.
 // bearable is how many further losses all volumes survive, also the next ones to be made.
 func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
@@ -45,6 +68,8 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 		return "not known yet: the new leader is waiting for reports"
 	case len(faulty) > disks.Losses() && slices.ContainsFunc(v.Problems, isUnreadable):
 		return "no further disk: too many are out of use already, and some data cannot be read"
+	case len(faulty) == 0 && slices.ContainsFunc(v.Problems, isUnreadable):
+		return "no further disk: some data cannot be read already"
 	case len(disks.Members())-len(faulty) < needed:
 		return "no further disk: those that are left can spare none"
 	case len(takingWrites) < needed:

@@ -86,7 +86,9 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		v.Disks = new(*v.Disks) // other views may share it
 		v.Disks.Widest = min(counted.widest, len(v.Disks.Members()))
 	}
-	v.Space = t.space.sum(v.Nodes)
+	const defaultCollection = ""
+	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
+	v.Space = t.space.sum(v.Nodes, usual.Copies())
 	t.fillShortfalls(&v, observed, cat, now)
 
 	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes), catalog: cat,
@@ -95,18 +97,13 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	stalledCopying := t.progress.fillView(&v, &adv)
 	v.Drains = slices.DeleteFunc(v.Drains, func(d cluster.ViewDrain) bool { return t.isRemovedDisk(&v, cat, d.Node) })
 	coding, stuckConversions := t.conversions.status()
-	v.Balance, v.Coding, v.Oldest = t.moves.status(), coding, cluster.FirstRelease(cat.Version())
-	if v.Disks != nil && v.Disks.SurvivesTwo {
-		v.Oldest = cluster.FirstRelease(max(cat.Version(), cluster.SurviveTwoVersion))
-	}
+	v.Balance, v.Coding, v.Oldest = t.moves.status(), coding, cluster.FirstRelease(max(cat.Version(), v.Disks.NeededVersion()))
 	v.Adopting, v.LeftOvers = t.adopter.pendingAdoptions(observed), adv.viewLeftOvers()
 	v.LeftOvers = slices.DeleteFunc(v.LeftOvers, func(l cluster.ViewLeftOver) bool { return isOnFaultyDisk(&v, l.Node) })
 	v.Backup = t.opt.Backup()
 	v.Backup.LostKey = lostKeyOfBackup(v.Backup, v.S3)
 
 	var noRoom []cluster.ViewProblem
-	const defaultCollection = ""
-	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
 	if now.Sub(t.began) >= startupGrace { // until then uploads wait for volume servers
 		noRoom = t.checkRoom(cat, observed, usual, adv.causes, now)
 	}
@@ -133,6 +130,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
 	dropHopelessEstimate(&v)
 	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted)
+	v.HostsSurvive = survivalOfHosts(&v, usual, counted.singleHost)
 	v.OutOfReach = adv.findOutOfReach(troubled)
 	adviseOnOutOfReach(&v)
 	adviseOnUnusedFiles(v.Problems)

@@ -61,6 +61,7 @@ type pageData struct {
 
 	Health            pageHealth
 	Total             cluster.ViewGroup // all volumes
+	Own               cluster.ViewGroup // those with files by id
 	Space             pageDisk          // all disks
 	Nodes             []pageNode
 	Shown, Folded     []pageNode // Nodes in two parts

@@ -72,6 +72,7 @@ func (d pageData) IsDisk(id cluster.NodeID) bool {
 // prepareView prepares the view for the page.
 func (d *pageData) prepareView() {
 	d.Total = summary.Total(d.View.Summary.Groups)
+	d.Own = summary.Total(summary.OfFiles(d.View.Summary.Groups))
 	d.groupDisks()
 	d.foldNodes()
 	d.Listed.fill(d.View)
@@ -160,10 +161,8 @@ func (d *pageData) health() pageHealth {
 	none := degraded.Unavailable + degraded.Unheard
 	fewer := degraded.Volumes - none
 	switch {
-	case volumes == 0 && v.RefusesUploads():
-		h.Effect = "There are no volumes yet."
 	case volumes == 0:
-		h.Effect = "There are no volumes yet: the first upload creates some."
+		h.Effect = "Nothing is stored yet."
 	case none > 0:
 		h.Effect = fmt.Sprintf("No copy of %s can be reached.", plural(none, "volume"))
 	case fewer > 0:
@@ -172,7 +171,7 @@ func (d *pageData) health() pageHealth {
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		h.Effect = "No copy is known to be missing so far."
 	default:
-		h.Effect = "Every volume has all its copies."
+		h.Effect = "All data has its copies."
 	}
 	if v.S3 != nil && !v.S3.IsServed() && !v.S3.IsPending() {
 		h.Effect = "Buckets and objects cannot be used. " + h.Effect

@@ -104,7 +104,7 @@ func (p *planner) whyShardsStuck(vol *Volume) string {
 		return ""
 	}
 	return fmt.Sprintf("no node can take the shards %v: no further node is eligible, and the current holders lack the space, or would have too many shards to survive a failure; "+
-		"add a node, or return to whole copies with weedd code --undo %d", volume.ShardNumbers(unassigned), vol.Entry.Volume)
+		"replace what was lost, add a node, or return to whole copies with weedd code --undo %d", volume.ShardNumbers(unassigned), vol.Entry.Volume)
 }
 
 // hasTooFewShards reports whether vol is in shards, and the nodes that are alive have neither enough of them nor a whole copy.
@@ -143,7 +143,7 @@ func (p *planner) shardWaitReasons(vol *Volume) (out []string) {
 			addf("the primary on node %s must leave; it hands over first", h.Node)
 		case d.partNeedsReplacement(h):
 		case !p.isAlive(h):
-			addf("node %s has been down for %v; after %v its shards are rebuilt elsewhere", h.Node, p.awayFor(h).Round(time.Second), p.settings.RepairAfter)
+			addf("node %s has been down for %v; after %v its shards are rebuilt, if another node can take them", h.Node, p.awayFor(h).Round(time.Second), p.settings.RepairAfter)
 		case c.Stage == volume.CodingPlain:
 			if r := vol.exactReport(h); slices.Contains(c.Whole, h.Copy) && (r == nil || r.Whole < e.Version) {
 				addf("node %s is rebuilding a whole copy", h.Node)

@@ -1,6 +1,8 @@
 package summary
 
 import (
+	"slices"
+
 	"weedd/cluster"
 	"weedd/volume"
 )
@@ -90,4 +92,9 @@ func ByCollection(all []cluster.ViewGroup) map[string][]cluster.ViewGroup {
 		out[g.Spec.Collection] = append(out[g.Spec.Collection], g)
 	}
 	return out
+}
+
+// OfFiles leaves out the groups that hold the pieces of S3's objects.
+func OfFiles(groups []cluster.ViewGroup) []cluster.ViewGroup {
+	return slices.DeleteFunc(slices.Clone(groups), func(g cluster.ViewGroup) bool { return volume.IsReserved(g.Spec.Collection) })
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -102,7 +103,11 @@ func absolute(path string) string {
 // text returns suggestions for what to type next.
 func (g guide) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nweedd is ready. Web page: %s\n\n", g.page())
+	fmt.Fprintf(&b, "\nweedd is ready.\n\n  status page: %s\n", g.page())
+	if g.HasS3() {
+		fmt.Fprintf(&b, "  console:     %s/ui/files\n  S3:          %s\n", g.url(cmp.Or(g.S3.Console, g.Master.HTTP)), g.url(g.S3.HTTP))
+	}
+	b.WriteString("\n")
 	curl := "curl"
 	if ca, _ := g.TLS.Authority(cluster.RoleMaster); ca != "" {
 		b.WriteString("  # clients need a certificate; name yours:\n  export WEED_HTTPS_CLIENT_CERT=FILE WEED_HTTPS_CLIENT_KEY=FILE\n\n")

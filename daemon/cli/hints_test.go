@@ -37,7 +37,7 @@ func TestWhatToTypeNextWorksFromWhereOneStands(t *testing.T) {
 		"another port":                      {"weedd", strings.Replace(oneNode, "[master]", "[master]\nhttp = 9444", 1), []string{"http://localhost:9444/submit", "weedd status --master localhost:9444\n"}, ""},
 		"another address of this host":      {"weedd", strings.Replace(oneNode, "127.0.0.1", "127.0.0.2", 1), []string{"page: http://127.0.0.2:9333/\n", "weedd status --master 127.0.0.2:9333\n"}, "localhost"},
 		"one address bound":                 {"weedd", strings.Replace(oneNode, "[master]", "[master]\nhttp = \"127.0.0.3:9333\"", 1), []string{"http://127.0.0.3:9333/submit"}, "localhost"},
-		"S3":                                {"weedd", oneNode + "[s3]\n", []string{"  weedd s3 key add app\n", "--endpoint-url http://localhost:9000 s3 mb"}, ""},
+		"S3":                                {"weedd", oneNode + "[s3]\n", []string{"console:     http://localhost:9333/ui/files\n", "S3:          http://localhost:9000\n", "  weedd s3 key add app\n", "--endpoint-url http://localhost:9000 s3 mb"}, ""},
 		"S3 alone":                          {"weedd", oneNode + "[s3]\n[access]\ns3_only = true\n", []string{"s3 key add app"}, "submit"},
 		"no uploads":                        {"weedd", strings.Replace(oneNode, "[master]", "[master]\nfiles = false", 1), []string{"weedd status\n"}, "submit"},
 		"a master alone":                    {"weedd", "roles = [\"master\"]\naddress = \"127.0.0.1\"\n[master]\n", []string{"once there is a volume server"}, ""},

@@ -186,6 +186,7 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	}
 	o := daemon.Options{Log: p.log, Version: version, Reload: reload, Failing: func(err error) { failing <- err }}
 	o.Ready = func() { p.announceReady(guide{cfg, command.EnvOf(ctx).Program}) }
+	o.ReadyAwaitsS3 = p.hints != nil // so that the hints come after the log of the start
 	done := make(chan error, 1)
 	go func() { done <- serve(ctx, cfg, o, p.opened) }()
 	var limit time.Duration // time limit of the stop; 0 for none

@@ -56,7 +56,7 @@ func (o *diskRequester) setMasters(cmd *cobra.Command, count int) (diskset.Answe
 	case a.Converting != "":
 		return a, diskset.ErrUnconverted
 	case slices.ContainsFunc(a.Disks, cluster.HostDisk.IsFaulty):
-		return a, errors.New("a disk is out of use; weedd status says what to do first")
+		return a, errDiskOutOfUse
 	case count != 1 && count != a.MetadataCopies():
 		return a, fmt.Errorf("this host is set up to survive the loss of %s, which takes %d masters; see weedd disk survive", volume.Count(a.Losses(), "disk"), a.MetadataCopies())
 	}
@@ -72,7 +72,7 @@ func (o *diskRequester) setMasters(cmd *cobra.Command, count int) (diskset.Answe
 	for i, d := range slices.Concat(with, without) {
 		switch {
 		case i < count && !d.Master:
-			a, err = o.step(cmd, diskset.Step{Kind: diskset.StartMaster, Node: d.Node})
+			a, err = o.restartDisk(cmd, diskset.Request{Step: &diskset.Step{Kind: diskset.StartMaster, Node: d.Node}})
 		case i >= count && (d.Master || isListedMaster(v, d.Node)):
 			a, err = o.stopMaster(cmd, d.Node, diskset.StopMaster)
 		}
@@ -82,6 +82,37 @@ func (o *diskRequester) setMasters(cmd *cobra.Command, count int) (diskset.Answe
 	}
 	_, err = o.awaitMasters(cmd, a.HostDisks)
 	return a, err
+}
+
+// restartDisk sends a request that restarts the node of a disk. It returns once that has its master and its copies
+// again, so that no two disks are away at once.
+func (o *diskRequester) restartDisk(cmd *cobra.Command, r diskset.Request) (a diskset.Answer, err error) {
+	before, err := o.summary(cmd)
+	if err != nil {
+		return a, err
+	}
+	if a, err = o.call(cmd.Context(), r); err != nil {
+		return a, err
+	}
+	for {
+		v, err := o.awaitMasters(cmd, a.HostDisks)
+		switch {
+		case err != nil:
+			return a, err
+		case len(v.Disks.Faulty()) > 0:
+			return a, errDiskOutOfUse
+		case !v.AwaitsReports() && countReady(v) >= countReady(before) && v.Summary.NotWhole <= before.Summary.NotWhole:
+			return a, nil
+		case !pace.Sleep(cmd.Context(), drainPoll):
+			return a, fmt.Errorf("stopped waiting: %w", cmd.Context().Err())
+		}
+	}
+}
+
+var errDiskOutOfUse = errors.New("a disk is out of use; weedd status says what to do first")
+
+func countReady(v cluster.View) int {
+	return command.CountIf(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready })
 }
 
 // countOtherHosts returns how many hosts besides this one have a sound master.

@@ -20,9 +20,10 @@ func newDiskSurviveCommand() *cobra.Command {
 		Long: `Make the store survive the loss of any two disks, while it serves its clients. COUNT is 2.
 
 The command checks the room, and copies the metadata to five disks. It then gives a third
-copy to all data that is not in shards, and spreads the shards to one on each disk. The
-store never has less redundancy than before. It cannot be undone, and ends the option to
-downgrade to 0.5.0. If it is interrupted, even by a power cut, run it again.` + diskHelp,
+copy to all data that is not in shards, and spreads the shards to one on each disk. No
+copy is given up before its successor is complete. Five disks restart, one at a time, and
+the copies on each are out of reach until it is back. The change cannot be undone, and ends
+the option to downgrade to 0.5.0. If it is interrupted, even by a power cut, run it again.` + diskHelp,
 		Example: "  weedd disk survive 2 --dry-run\n  weedd disk survive 2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] != "2" {
@@ -61,7 +62,7 @@ func (o *diskRequester) checkSurviveTwo(cmd *cobra.Command) (diskset.Answer, err
 	case !v.IsOnlyDisks():
 		return a, errors.New("the cluster has other hosts; see weedd replication")
 	case len(a.Faulty()) > 0:
-		return a, errors.New("a disk is out of use; weedd status says what to do first")
+		return a, errDiskOutOfUse
 	case a.SurvivesTwo: // the change has begun, and had its room then
 		return a, nil
 	case v.AwaitsReports():
@@ -116,10 +117,7 @@ func (o *diskRequester) surviveTwo(cmd *cobra.Command, a diskset.Answer) (_ disk
 	}
 	progress.Linef("2 of 3: restarting the masters one by one, for their new defaults")
 	for _, d := range a.MastersWithState() {
-		if _, err := o.call(cmd.Context(), diskset.Request{Restart: d.Path}); err != nil {
-			return a, err
-		}
-		if _, err := o.awaitMasters(cmd, a.HostDisks); err != nil {
+		if _, err := o.restartDisk(cmd, diskset.Request{Restart: d.Path}); err != nil {
 			return a, err
 		}
 	}

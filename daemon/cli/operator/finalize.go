@@ -67,10 +67,14 @@ func (o *requester) checkLeaderIsUpgraded(ctx context.Context) error {
 	return nil
 }
 
-// oldestReleaseText names the oldest release that can run the cluster, and what keeping it costs.
-func oldestReleaseText(v cluster.View) string {
-	if v.S3 == nil || v.Oldest.Protocol >= cluster.JournalVersion {
-		return v.Oldest.String()
+// downgradeText names the oldest release that can run the cluster, and what keeping that possible costs.
+func downgradeText(v cluster.View) string {
+	if v.Oldest.Protocol >= cluster.ProtocolVersion {
+		return fmt.Sprintf("a downgrade is not possible to releases before %s", v.Oldest)
 	}
-	return fmt.Sprintf("%s; once all masters are upgraded, weedd finalize gives up the option to downgrade, and speeds up small writes to S3", v.Oldest)
+	text := fmt.Sprintf("a downgrade is still possible, as far back as release %s", v.Oldest)
+	if v.S3 != nil && v.Oldest.Protocol < cluster.JournalVersion {
+		text += "; once all masters are upgraded, weedd finalize gives up that option, and speeds up small writes to S3"
+	}
+	return text
 }

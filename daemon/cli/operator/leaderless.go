@@ -79,6 +79,7 @@ func knownText(v cluster.View, master string) string {
 	t := command.NewTable(&b)
 	fmt.Fprintf(t, "cluster\t%s\t%s\n", command.OrDash(v.ClusterID), v.Health())
 	fmt.Fprintf(t, "leader\tnone; this is what master %s knows\n", master)
+	printObjects(t, v)
 	printFloating(t, v)
 	t.Flush()
 	printS3(&b, v)

@@ -20,15 +20,16 @@ type viewOptions struct {
 	problems bool // every problem, even if many are alike
 }
 
-// viewText returns the view as text: a summary, tables, and problems last.
+// viewText returns the view as text: what the user has, the cluster's own work, tables, and problems last.
 func viewText(v cluster.View, more viewOptions) string {
 	v = summary.Of(v, cluster.ViewQuery{Limit: cluster.NoLimit})
 	command.EscapeLines(&v)
 	isOnlyDisks := v.IsOnlyDisks()
 	v = v.WithMountPoints()
 	var b strings.Builder
-	printSummary(&b, v, isOnlyDisks)
+	printOverview(&b, v)
 	printS3(&b, v)
+	printSummary(&b, v, isOnlyDisks)
 	if isOnlyDisks {
 		printDisks(&b, v)
 	} else {
@@ -39,6 +40,9 @@ func viewText(v cluster.View, more viewOptions) string {
 	printGroups(&b, v)
 	if more.volumes {
 		printVolumes(&b, v)
+	}
+	if v.Oldest.Protocol > 0 {
+		fmt.Fprintf(&b, "\n%s\n", downgradeText(v))
 	}
 	printProblems(&b, v.Problems, more.problems)
 	return b.String()
@@ -78,6 +82,37 @@ func remedyText(p cluster.ViewProblem) (text string) {
 	return text
 }
 
+// printOverview says what is stored, how much more fits, and how safe it is.
+func printOverview(b *strings.Builder, v cluster.View) {
+	t := command.NewTable(b)
+	fmt.Fprintf(t, "cluster\t%s\t%s\n", command.OrDash(v.ClusterID), v.Health())
+	printObjects(t, v)
+	own := summary.OfFiles(summary.Adopted(v.Summary.Groups))
+	if v.S3 == nil || len(own) > 0 {
+		fmt.Fprintf(t, "files\t%s\n", filesText(summary.Total(own)))
+	}
+	if v.Space.Copies > 0 { // a leader before 0.6.0 does not report it
+		fmt.Fprintf(t, "usable space\t%s free, %s\n", command.FormatBytes(v.Space.Usable), v.UsableNote())
+	}
+	if survival := v.Survival(); survival.Text != "" {
+		fmt.Fprintf(t, "%s\t%s\n", survival.Label, survival.Text)
+	}
+	if v.Backup != nil {
+		fmt.Fprintf(t, "last backup\t%s\n", v.Backup)
+	}
+	if v.Backup != nil && !v.Backup.Proof.At.IsZero() {
+		fmt.Fprintf(t, "backup check\t%s\n", v.Backup.Proof)
+	}
+	t.Flush()
+}
+
+func filesText(g cluster.ViewGroup) string {
+	if g.Garbage == 0 {
+		return contentText(g, ", ")
+	}
+	return fmt.Sprintf("%s; %s of that is deleted data, which a compaction frees", contentText(g, ", "), command.FormatBytes(g.Garbage))
+}
+
 func printSummary(b *strings.Builder, v cluster.View, isOnlyDisks bool) {
 	unheard := command.CountIf(v.Nodes, cluster.ViewNode.Unheard)
 	ready, repair := "", repairText(v)
@@ -92,8 +127,8 @@ func printSummary(b *strings.Builder, v cluster.View, isOnlyDisks bool) {
 		leader = fmt.Sprintf("%s (node %s)", v.Leader.Address, v.Leader.ID)
 	}
 	all := summary.Total(summary.Adopted(v.Summary.Groups))
+	b.WriteString("\n")
 	t := command.NewTable(b)
-	fmt.Fprintf(t, "cluster\t%s\t%s\n", command.OrDash(v.ClusterID), v.Health())
 	if isOnlyDisks {
 		members := v.Disks.Members()
 		fmt.Fprintf(t, "disks\t%d of %d work\n", command.CountIf(members, func(d cluster.HostDisk) bool { return d.State == cluster.DiskWorking }), len(members))
@@ -101,20 +136,14 @@ func printSummary(b *strings.Builder, v cluster.View, isOnlyDisks bool) {
 		fmt.Fprintf(t, "leader\t%s\n", leader)
 		fmt.Fprintf(t, "masters\t%d of %d alive\n", command.CountIf(v.Masters, func(m cluster.ViewMaster) bool { return m.Alive }), len(v.Masters))
 		printFloating(t, v)
-		fmt.Fprintf(t, "volume servers\t%d of %d ready%s\n",
-			command.CountIf(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready }), len(v.Nodes), ready)
+		fmt.Fprintf(t, "volume servers\t%d of %d ready%s\n", countReady(v), len(v.Nodes), ready)
 	}
 	fmt.Fprintf(t, "volumes\t%d, %s %s available\n", all.Volumes, availableText(all), volume.Agree(all.Requested, "copy", "copies"))
 	if n := summary.Total(v.Summary.Groups).Volumes - all.Volumes; n > 0 {
 		fmt.Fprintf(t, "not adopted\t%d from SeaweedFS, read-only\n", n)
 	}
-	files := contentText(all, ", ")
-	if all.Garbage > 0 {
-		files += fmt.Sprintf("; %s of that is deleted data, which a compaction frees", command.FormatBytes(all.Garbage))
-	}
-	fmt.Fprintf(t, "files\t%s\n", files)
-	if v.Space.Freeable > 0 {
-		fmt.Fprintf(t, "space\t%s of the disks available, of which %s are freed when needed\n", command.FormatBytes(v.Space.Available), command.FormatBytes(v.Space.Freeable))
+	if v.S3 != nil {
+		fmt.Fprintf(t, "blobs in them\t%s\n", filesText(all))
 	}
 	fmt.Fprintf(t, "repair\t%s\n", repair)
 	if text := codingText(v.Coding); text != "" {
@@ -123,19 +152,13 @@ func printSummary(b *strings.Builder, v cluster.View, isOnlyDisks bool) {
 	if len(v.Balance.Spread) > 0 { // a leader of the previous release does not report it
 		fmt.Fprintf(t, "balance\t%s\n", balanceText(v.Balance))
 	}
-	if v.Survives != "" {
-		fmt.Fprintf(t, "survives\t%s\n", v.Survives)
-	}
-	if v.Backup != nil {
-		fmt.Fprintf(t, "last backup\t%s\n", v.Backup)
-	}
-	if v.Backup != nil && !v.Backup.Proof.At.IsZero() {
-		fmt.Fprintf(t, "backup check\t%s\n", v.Backup.Proof)
-	}
-	if v.Oldest.Protocol > 0 {
-		fmt.Fprintf(t, "oldest release\t%s\n", oldestReleaseText(v))
-	}
 	t.Flush()
+}
+
+func printObjects(table io.Writer, v cluster.View) {
+	if stored := v.S3.Stored(); stored != "" {
+		fmt.Fprintf(table, "objects\t%s\n", stored)
+	}
 }
 
 func printFloating(table io.Writer, v cluster.View) {

@@ -68,6 +68,24 @@ func TestTheStatusNamesDisksByTheirMountPoints(t *testing.T) {
 	}
 }
 
+func TestTheStatusLeadsWithWhatItsUserHas(t *testing.T) {
+	v := threeDisks()
+	v.Survives, v.Oldest = "no dead disk: it has a single copy", cluster.FirstRelease(5)
+	v.Space, v.Backup = cluster.ViewSpace{Available: 6 << 30, Usable: 3 << 30, Copies: 2}, &cluster.ViewBackup{}
+	v.Coding.Coded.Bytes, v.Coding.Coded.Disk = 2, 3
+	v.S3.Contents = &cluster.S3Contents{Buckets: 2, Objects: 7}
+	text := strings.Join(strings.Fields(viewText(v, viewOptions{})), " ")
+	rest := text
+	for _, next := range []string{"objects 7 in 2 buckets", "usable space 3.0 GiB free, in 2 copies, or about 4.0 GiB once it is in shards", "at risk if a disk dies: it has a single copy",
+		"last backup", "metadata", "volumes", "a downgrade is still possible, as far back as release 0.5.0"} {
+		_, after, found := strings.Cut(rest, next)
+		if !found {
+			t.Fatalf("%q does not come next in %s", next, text)
+		}
+		rest = after
+	}
+}
+
 func TestAStoreIsNotWholeUntilEachDiskIsInUse(t *testing.T) {
 	v := threeDisks()
 	v.Summary = &cluster.ViewSummary{}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,7 @@ func newStatusCommand() *cobra.Command {
 	var volumes []string
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the cluster's nodes, leader, volumes and problems",
+		Short: "Show what is stored, the free space, the nodes and any problems",
 		Long: `Print a master's view of the cluster. Each master given with --master is also asked
 whether it is up and which leader it follows.
 
@@ -246,6 +247,9 @@ func fetchStatus(ctx context.Context, opt statusOptions, q cluster.ViewQuery, ti
 		}
 		if err := printOwnDisks(ctx, opt, out); err != nil {
 			return view, err
+		}
+		if errors.Is(err, syscall.ECONNREFUSED) && len(opt.masters) == 1 && isThisHost(ctx, opt.masters[0]) {
+			err = fmt.Errorf("no node is running at %s (connection refused); start one with \"systemctl start weedd\" or \"weedd run\", or name another master with --master", opt.masters[0])
 		}
 		return view, command.WithExitCode(command.ExitUnreachable, errors.Join(append([]error{err}, unreadyReasons(ctx, c)...)...))
 	}
