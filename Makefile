@@ -107,9 +107,11 @@ generate: build ## write the generated files anew (in configs/, the code of .pro
 
 # All times in the packages are that of the last commit, so that they come out the same again.
 packages: export SOURCE_DATE_EPOCH := $(shell packaging/version time)
-packages: ## build packages in dist/ for ARCHES (amd64 arm64), in FORMATS (deb rpm)
-	rm -rf dist
-	mkdir -p dist/build
+packages: ## build packages in dist/ for ARCHES (amd64 arm64), in FORMATS (deb rpm); those that were there move to dist/earlier
+	mkdir -p dist/earlier
+	find dist -maxdepth 1 '(' -name '*.deb' -o -name '*.rpm' ')' -exec mv {} dist/earlier ';'
+	find dist -mindepth 1 -maxdepth 1 ! -name earlier -exec rm -rf {} +
+	mkdir dist/build
 	$(GO) run -tags docs ./daemon/weedd dist/build
 	packaging/licences > dist/build/licences
 	packaging/changelog '$(VERSION)' > dist/build/changelog

@@ -92,7 +92,7 @@ install_ansible() {
   [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null || return 0
   step "installing what the playbooks and the lab need"
   apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ansible-core ansible-lint yamllint \
-    shellcheck systemd-container mmdebstrap nftables iproute2 openssh-client e2fsprogs procps python3 ||
+    shellcheck systemd-container mmdebstrap debian-archive-keyring nftables iproute2 openssh-client e2fsprogs procps python3 ||
     echo "not everything could be installed" >&2
 }
 

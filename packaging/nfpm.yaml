@@ -75,18 +75,28 @@ contents:
   - {src: "packaging/*.md", dst: /usr/share/doc/weedd/packaging/, file_info: {mode: 0644}}
   - {src: packaging/helm/README.md, dst: /usr/share/doc/weedd/packaging/helm/README.md, file_info: {mode: 0644}}
 
-  - {src: configs/default.toml, dst: /usr/share/doc/weedd/examples/weedd.toml, file_info: {mode: 0644}}
-  - {src: packaging/one-node.toml, dst: /usr/share/doc/weedd/examples/one-node.toml, file_info: {mode: 0644}}
-  - {src: configs/s3-disks.toml, dst: /usr/share/doc/weedd/examples/s3-disks.toml, file_info: {mode: 0644}}
-  - {src: packaging/systemd/disks.conf, dst: /usr/share/doc/weedd/examples/disks.conf, file_info: {mode: 0644}}
-  - {src: packaging/haproxy/weedd.cfg, dst: /usr/share/doc/weedd/examples/haproxy.cfg, file_info: {mode: 0644}}
-  - {src: packaging/nginx/weedd.conf, dst: /usr/share/doc/weedd/examples/nginx.conf, file_info: {mode: 0644}}
-  - {src: packaging/caddy/Caddyfile, dst: /usr/share/doc/weedd/examples/Caddyfile, file_info: {mode: 0644}}
-  - {src: packaging/logrotate.conf, dst: /usr/share/doc/weedd/examples/logrotate.conf, file_info: {mode: 0644}}
-  - {src: packaging/systemd/backup.env, dst: /usr/share/doc/weedd/examples/backup.env, file_info: {mode: 0644}}
+  # Minimal systems leave out /usr/share/doc.
+  - {src: configs/default.toml, dst: /usr/share/weedd/examples/weedd.toml, file_info: {mode: 0644}}
+  - {src: packaging/one-node.toml, dst: /usr/share/weedd/examples/one-node.toml, file_info: {mode: 0644}}
+  - {src: configs/s3-disks.toml, dst: /usr/share/weedd/examples/s3-disks.toml, file_info: {mode: 0644}}
+  - {src: packaging/systemd/disks.conf, dst: /usr/share/weedd/examples/disks.conf, file_info: {mode: 0644}}
+  - {src: packaging/haproxy/weedd.cfg, dst: /usr/share/weedd/examples/haproxy.cfg, file_info: {mode: 0644}}
+  - {src: packaging/nginx/weedd.conf, dst: /usr/share/weedd/examples/nginx.conf, file_info: {mode: 0644}}
+  - {src: packaging/caddy/Caddyfile, dst: /usr/share/weedd/examples/Caddyfile, file_info: {mode: 0644}}
+  - {src: packaging/logrotate.conf, dst: /usr/share/weedd/examples/logrotate.conf, file_info: {mode: 0644}}
+  - {src: packaging/systemd/backup.env, dst: /usr/share/weedd/examples/backup.env, file_info: {mode: 0644}}
   - {src: packaging/keepalived/floating.env, dst: /usr/share/doc/weedd/examples/floating.env, file_info: {mode: 0644}}
 
   # The paths of earlier releases, which released-docs.txt lists.
+  - {src: ../../../weedd/examples/weedd.toml, dst: /usr/share/doc/weedd/examples/weedd.toml, type: symlink}
+  - {src: ../../../weedd/examples/one-node.toml, dst: /usr/share/doc/weedd/examples/one-node.toml, type: symlink}
+  - {src: ../../../weedd/examples/s3-disks.toml, dst: /usr/share/doc/weedd/examples/s3-disks.toml, type: symlink}
+  - {src: ../../../weedd/examples/disks.conf, dst: /usr/share/doc/weedd/examples/disks.conf, type: symlink}
+  - {src: ../../../weedd/examples/haproxy.cfg, dst: /usr/share/doc/weedd/examples/haproxy.cfg, type: symlink}
+  - {src: ../../../weedd/examples/nginx.conf, dst: /usr/share/doc/weedd/examples/nginx.conf, type: symlink}
+  - {src: ../../../weedd/examples/Caddyfile, dst: /usr/share/doc/weedd/examples/Caddyfile, type: symlink}
+  - {src: ../../../weedd/examples/logrotate.conf, dst: /usr/share/doc/weedd/examples/logrotate.conf, type: symlink}
+  - {src: ../../../weedd/examples/backup.env, dst: /usr/share/doc/weedd/examples/backup.env, type: symlink}
   - {src: ../../../../daemon/s3/console/testdata/browser.png, dst: /usr/share/doc/weedd/cluster/s3/filebrowser/testdata/browser.png, type: symlink}
   - {src: docs/guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/RUNNING.md, type: symlink}
   - {src: internals/ADOPTION.md, dst: /usr/share/doc/weedd/daemon/docs/ADOPTION.md, type: symlink}

@@ -48,8 +48,8 @@ const visitEvery = 100 * time.Millisecond
 
 // startAddressLoad returns when both kinds of clients have succeeded.
 func (r *reader) startAddressLoad(x *story) *addressLoad {
-	secret, err1 := os.ReadFile(filepath.Join(r.home, "ansible/inventory/s3-app.key"))
-	authority, err2 := os.ReadFile(filepath.Join(r.home, "ansible/inventory/tls/ca.pem"))
+	secret, err1 := os.ReadFile(filepath.Join(r.home, "weedd-inventory/s3-app.key"))
+	authority, err2 := os.ReadFile(filepath.Join(r.home, "weedd-inventory/tls/ca.pem"))
 	if err := errors.Join(err1, err2); err != nil {
 		x.t.Fatal(err)
 	}

@@ -33,6 +33,7 @@ func TestWalkthrough(t *testing.T) {
 		{"Prometheus reaches all nodes", r.monitor, nil},
 		{"a host loses power, the application goes on, and an alert fires", r.switchOff, powerLost},
 		{"a deleted object is restored", r.restore, nil},
+		{"the admin's key signs in at the console, and the checkout is as it was", r.console, nil},
 		{"the address moves when its holder restarts or crashes", func(x *story) { r.timeFaults(x, restartHolder, killHolder) }, nil},
 		{"a balancer takes the place of the floating address", r.balancer, restarted},
 	})
@@ -212,11 +213,18 @@ func (r *reader) restore(x *story) {
 	r.must(x, r.next(x), `(?s)^delete: s3://photos/cat.txt\n.*\nmeow\n$`)
 }
 
+func (r *reader) console(x *story) {
+	console := "https://" + floating + ":9333/ui/files"
+	r.must(x, `curl -s --cacert $AWS_CA_BUNDLE -X POST --aws-sigv4 aws:amz:us-east-1:weedd --user admin:$(`+r.next(x)+`) `+console+`/session`, `"admin":true`)
+	r.must(x, `curl -s --cacert $AWS_CA_BUNDLE -L -H 'Accept: text/html' -H 'Sec-Fetch-Mode: navigate' -o /dev/null -w '%{http_code} %{url_effective}' $S3/`, `^200 `+console+`$`)
+	r.must(x, `find ~/ansible -type f -newer ~/bin/scp -not -path '*/__pycache__/*'`, `^$`)
+}
+
 // balancer does what the page says for networks in which no address can float.
 func (r *reader) balancer(x *story) {
 	x.lab("start", front)
 	r.vary(x, `s/^weedd_floating_address:.*/weedd_balancers: [`+front+`]/`)
-	r.must(x, `echo 'ungrouped: {hosts: {`+front+`: {ansible_host: `+addressOf[front]+`}}}' >>inventory/hosts.yml; ansible-playbook site.yml`, `PLAY RECAP`)
+	r.must(x, `echo 'ungrouped: {hosts: {`+front+`: {ansible_host: `+addressOf[front]+`}}}' >>$ANSIBLE_INVENTORY; ansible-playbook site.yml`, `PLAY RECAP`)
 	r.must(x, `echo moo | aws --endpoint-url https://`+addressOf[front]+` s3 cp - s3://photos/cow.txt
 		aws --endpoint-url https://`+addressOf[front]+` s3 cp s3://photos/cow.txt -`, `^moo\n$`)
 	for _, h := range hosts {

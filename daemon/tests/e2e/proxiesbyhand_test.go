@@ -37,7 +37,7 @@ func pageByHand(t *testing.T) string {
 
 // asOnThePage returns the example after the sed of INSTALL-BY-HAND.md, without the arguments in leftOut.
 func (p proxy) asOnThePage(t *testing.T, leftOut ...string) string {
-	command := regexp.MustCompile(`(?m)^(sed .*) /usr/share/doc/weedd/examples/haproxy.cfg >>`).FindStringSubmatch(pageByHand(t))
+	command := regexp.MustCompile(`(?m)^(sed .*) /usr/share/weedd/examples/haproxy.cfg >>`).FindStringSubmatch(pageByHand(t))
 	if command == nil {
 		t.Fatal("the page has no sed for the example")
 	}
