@@ -319,7 +319,7 @@ func (r *reader) changeMembers(x *story) {
 	x.lab("start", "weedd4")
 	r.members(x, append(stay, "weedd4"), dead)
 	r.unnoticed(x, "replace.yml")
-	x.wantNeverHeld("weedd4")
+	x.wantHolderHeard("weedd4")
 	if after := x.keepaliveds(stay...); after != before {
 		x.t.Errorf("keepalived was restarted; was\n%s\nis\n%s", before, after)
 	}
@@ -327,7 +327,7 @@ func (r *reader) changeMembers(x *story) {
 	x.lab("start", dead)
 	r.members(x, append(slices.Clone(hosts), dead))
 	r.unnoticed(x, "site.yml")
-	x.wantNeverHeld(dead)
+	x.wantHolderHeard(dead)
 	leaving := hosts[x.holder()]
 	r.members(x, without(leaving), leaving)
 	r.unnoticed(x, "decommission.yml")

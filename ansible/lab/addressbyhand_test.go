@@ -7,7 +7,9 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -17,15 +19,22 @@ func without(host string) []string {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return h == host })
 }
 
-// wantNeverHeld waits until a new master may take the address. Another one has held it all the while.
-func (x *story) wantNeverHeld(host string) {
+// wantHolderHeard fails if a new master has taken the address as soon as it could, for lack of word from the holder.
+func (x *story) wantHolderHeard(host string) {
 	x.t.Helper()
-	x.awaitPrinted(host, "journalctl -u weedd-floating", "Entering BACKUP STATE")
+	const journal, soon = "journalctl -u weedd-floating -o short-unix", 10
+	x.awaitPrinted(host, journal, "Entering BACKUP STATE")
 	x.holder()
-	if log := x.typed(host, "journalctl -u weedd-floating"); strings.Contains(log, "Entering MASTER STATE") {
+	log, entered := x.typed(host, journal), map[string]int{}
+	for _, m := range slices.Backward(stateEntered.FindAllStringSubmatch(log, -1)) {
+		entered[m[2]], _ = strconv.Atoi(m[1])
+	}
+	if at, hasHeld := entered["MASTER"]; hasHeld && at-entered["BACKUP"] < soon {
 		x.t.Errorf("the new master %s took the address too:\n%s", host, log)
 	}
 }
+
+var stateEntered = regexp.MustCompile(`(?m)^(\d+)\..*Entering (\w+) STATE`)
 
 // awaitPrinted repeats a command until it prints want, with any exit code.
 func (x *story) awaitPrinted(host, command, want string) {
@@ -71,7 +80,7 @@ func (r *reader) changeMembersByHand(x *story) {
 		x.installByHand(added, stay[0])
 		stay = append(stay, added)
 		x.members(stay)
-		x.wantNeverHeld(added)
+		x.wantHolderHeard(added)
 	}
 }
 

@@ -171,7 +171,7 @@ func (d *pageData) health() pageHealth {
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		h.Effect = "No copy is known to be missing so far."
 	default:
-		h.Effect = "All data has its copies."
+		h.Effect = "Nothing is missing."
 	}
 	if v.S3 != nil && !v.S3.IsServed() && !v.S3.IsPending() {
 		h.Effect = "Buckets and objects cannot be used. " + h.Effect
