@@ -149,7 +149,7 @@ func (r *reader) vary(x *story, script string) {
 
 func (r *reader) rollOutOn443(x *story) {
 	r.must(x, r.next(x), `^$`)
-	r.vary(x, `/^weedd_prometheus\|^weedd_backup/d; s/signature_v2: false/http: 443/; $a weedd_firewall: false`)
+	r.vary(x, `/^weedd_prometheus\|^weedd_backup/d; s/signature_v2: false/http: 443/; 1i weedd_firewall: false`)
 	r.must(x, r.next(x), `PLAY RECAP`)
 	r.s3 = "https://" + floating
 	r.must(x, strings.Replace(r.next(x), ":9000", "", 1), `^meow\n$`)

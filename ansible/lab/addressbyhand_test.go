@@ -67,7 +67,7 @@ func (x *story) installByHand(host, model string) {
 // changeMembersByHand follows ADDRESS.md and EMERGENCIES.md. The hosts that stay keep their outdated floating.env.
 func (r *reader) changeMembersByHand(x *story) {
 	for _, h := range hosts {
-		x.typed(h, `set -e; sed -i '/^\[master\]/a floating_address = "%s"' /etc/weedd/weedd.toml; weedd status --whole --wait 2m; systemctl restart weedd`, floating)
+		x.typed(h, `set -e; sed -i '/^floating_address/d; /^\[master\]/a floating_address = "%s"' /etc/weedd/weedd.toml; weedd status --whole --wait 2m; systemctl restart weedd`, floating)
 	}
 	dead := hosts[x.holder()]
 	stay := without(dead)

@@ -33,7 +33,7 @@ func TestWalkthrough(t *testing.T) {
 		{"Prometheus reaches all nodes", r.monitor, nil},
 		{"a host loses power, the application goes on, and an alert fires", r.switchOff, powerLost},
 		{"a deleted object is restored", r.restore, nil},
-		{"the admin's key signs in at the console, and the checkout is as it was", r.console, nil},
+		{"the admin's key works, S3's port leads to the console, and the checkout is as it was", r.console, nil},
 		{"the address moves when its holder restarts or crashes", func(x *story) { r.timeFaults(x, restartHolder, killHolder) }, nil},
 		{"a balancer takes the place of the floating address", r.balancer, restarted},
 	})
@@ -215,7 +215,7 @@ func (r *reader) restore(x *story) {
 
 func (r *reader) console(x *story) {
 	console := "https://" + floating + ":9333/ui/files"
-	r.must(x, `curl -s --cacert $AWS_CA_BUNDLE -X POST --aws-sigv4 aws:amz:us-east-1:weedd --user admin:$(`+r.next(x)+`) `+console+`/session`, `"admin":true`)
+	r.must(x, `AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY=$(`+r.next(x)+`) aws --endpoint-url $S3 iam list-users`, `"UserName": "app"`) // only an admin key may
 	r.must(x, `curl -s --cacert $AWS_CA_BUNDLE -L -H 'Accept: text/html' -H 'Sec-Fetch-Mode: navigate' -o /dev/null -w '%{http_code} %{url_effective}' $S3/`, `^200 `+console+`$`)
 	r.must(x, `find ~/ansible -type f -newer ~/bin/scp -not -path '*/__pycache__/*'`, `^$`)
 }
