@@ -72,12 +72,16 @@ func (o *diskRequester) checkSurviveTwo(cmd *cobra.Command) (diskset.Answer, err
 }
 
 // checkRoomToSurviveTwo returns an error unless the disks take the third copies and two more of the metadata, and six of
-// them a shard of each volume. An eighth of the free space stays free.
+// them a shard of each volume. An eighth of the free space stays free. A disk takes no second copy of a volume, so its
+// room counts only for the data that it lacks.
 func checkRoomToSurviveTwo(v cluster.View) error {
-	needed := 3*v.Coding.Plain.Bytes - v.Coding.Plain.Disk
+	plain, metadata := v.Coding.Plain, int64(0)
+	needed := 3*plain.Bytes - plain.Disk
 	if v.S3 != nil && len(v.S3.Members) > 0 {
-		needed += int64(cluster.MastersToSurvive(2)-len(v.S3.Members)) * v.S3.Members[0].Size
+		metadata = v.S3.Members[0].Size
+		needed += int64(cluster.MastersToSurvive(2)-len(v.S3.Members)) * metadata
 	}
+	inCopies := float64(plain.Disk) / float64(max(plain.Disk+v.Coding.Coded.Disk, 1)) // of what each disk holds, presumably
 	held := map[cluster.NodeID]int64{}
 	for _, dir := range v.Summary.Dirs {
 		held[dir.Node] += dir.Disk
@@ -87,13 +91,15 @@ func checkRoomToSurviveTwo(v cluster.View) error {
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
 			free := max(int64(d.FreeB)-int64(d.MinFreeB+2*d.KeptB), 0) / 8 * 7
-			room, roomForShards = room+free, roomForShards+min(held[n.ID]+free, share)
+			lacks := max(plain.Bytes-int64(inCopies*float64(held[n.ID])), 0) + metadata
+			room += min(free, lacks)
+			roomForShards += min(held[n.ID]+free, share)
 		}
 	}
 	const advice = "add a disk, or delete objects"
 	switch lacking := share*cluster.DisksToSurviveTwo - roomForShards; {
 	case room < needed:
-		return fmt.Errorf("the further copies take %s, and the disks have room for %s; %s", command.FormatBytes(needed), command.FormatBytes(room), advice)
+		return fmt.Errorf("the further copies take %s, and the disks that lack them have room for %s; %s", command.FormatBytes(needed), command.FormatBytes(room), advice)
 	case lacking > 0:
 		return fmt.Errorf("six disks must each take %s of shards, and the fullest lack %s for that; %s", command.FormatBytes(share), command.FormatBytes(lacking), advice)
 	}

@@ -29,3 +29,20 @@ func TestSurvivingTwoNeedsRoomInAllAndOnSixDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestRoomForThirdCopiesDoesNotCountOnDisksThatHaveTheData(t *testing.T) {
+	t.Parallel()
+	for free, fits := range map[uint64]bool{40: false, 160: true} { // on each of the four small disks
+		v := cluster.View{Summary: &cluster.ViewSummary{}, Coding: cluster.ViewCoding{Plain: cluster.ViewKept{Bytes: 400, Disk: 800}}}
+		for i, bytes := range []uint64{8000, 8000, free, free, free, free} {
+			id := cluster.NodeID(fmt.Sprint(i))
+			v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id}, Disks: []volume.DiskReport{{FreeB: bytes}}})
+			if i < 2 {
+				v.Summary.Dirs = append(v.Summary.Dirs, cluster.ViewDir{Node: id, Disk: 400})
+			}
+		}
+		if err := checkRoomToSurviveTwo(v); (err == nil) != fits {
+			t.Errorf("with %d free: %v", free, err)
+		}
+	}
+}

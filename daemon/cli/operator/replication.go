@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -242,7 +243,13 @@ func (o *requester) awaitReplication(cmd *cobra.Command, r cluster.Replication, 
 	bar := command.NewProgress(cmd.ErrOrStderr(), "copying", 0, true)
 	defer bar.Done()
 	r.Placement, r.Undo = nil, false
+	tellStuck := sync.OnceFunc(func() {
+		command.Lines(cmd.ErrOrStderr()).Linef("some copies have no place, and this command waits until they have; weedd status says what they need")
+	})
 	for out.Replication != nil && out.Replication.Changing > 0 {
+		if out.Replication.Stuck > 0 {
+			tellStuck()
+		}
 		bar.Describe(strings.ReplaceAll(strings.TrimSpace(replicationText(r, *out.Replication)), "\n", "; "))
 		if !pace.Sleep(cmd.Context(), drainPoll) {
 			return fmt.Errorf("stopped waiting; the change continues in the background: %w", context.Cause(cmd.Context()))
