@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -50,7 +51,34 @@ func Write(path, token string) error {
 	if err := os.Chmod(path, 0o600); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return vfs.Replace(vfs.Private(vfs.OS{}), path, []byte(token+"\n"))
+	err := vfs.Replace(vfs.Private(vfs.OS{}), path, []byte(token+"\n"))
+	if err != nil || !slices.Contains(findUsualFiles(), path) {
+		return err
+	}
+	return vfs.Replace(vfs.Private(vfs.OS{}), path+hostSuffix, []byte(thisHost()))
+}
+
+// hostSuffix ends the name of the file in which a node notes thisHost. In a container, a unit that has its own
+// /proc sees another boot id than commands do.
+const hostSuffix = ".host"
+
+// notedHosts returns what the nodes of this host have noted. It reads no file that a server names: with
+// that, a local user could pass on the proof of another host.
+func notedHosts() (hosts []string) {
+	for _, path := range findUsualFiles() {
+		if host, err := os.ReadFile(path + hostSuffix); err == nil {
+			hosts = append(hosts, string(host))
+		}
+	}
+	return hosts
+}
+
+func findUsualFiles() (paths []string) {
+	for _, pattern := range usualFiles {
+		found, _ := filepath.Glob(pattern) // the patterns are valid
+		paths = append(paths, found...)
+	}
+	return paths
 }
 
 // Read returns the token in a file, and the file's owner. It returns "" if it cannot read one, or if every user can.
@@ -78,12 +106,9 @@ func Read(path string) (token string, owner int) {
 // replaces the check of the certificate, so that user could pose as a node. Therefore, with strict, the named file must
 // belong to this user or to root.
 func candidates(named string, strict bool) (tokens []string) {
-	for _, pattern := range usualFiles {
-		paths, _ := filepath.Glob(pattern) // the patterns are valid
-		for _, path := range paths {
-			if token, _ := Read(path); token != "" {
-				tokens = append(tokens, token)
-			}
+	for _, path := range findUsualFiles() {
+		if token, _ := Read(path); token != "" {
+			tokens = append(tokens, token)
 		}
 	}
 	if info, err := os.Lstat(named); err != nil || !info.Mode().IsRegular() || filepath.Base(named) != FileName {

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -94,6 +95,37 @@ func TestACommandFindsTheTokenOfANode(t *testing.T) {
 				t.Errorf("%s: %s", target, got)
 			}
 		}
+	}
+}
+
+func TestANodeThatSeesAnotherBootIDIsAcceptedOnlyByItsNoteInAUsualPlace(t *testing.T) {
+	path := filepath.Join(t.TempDir(), FileName)
+	defer func(before []string) { usualFiles = before }(usualFiles)
+	usualFiles = []string{path}
+	if err := Write(path, ours); err != nil || !slices.Equal(notedHosts(), []string{thisHost()}) {
+		t.Fatal(err, notedHosts())
+	}
+	const otherBoot = "another boot"
+	node := closedNode(ours, path)
+	s := serve(t, false, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != challengePath {
+			node.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set(proofHeader, proofOf(ours, r.Header.Get(challengeHeader), r.Host+" "+otherBoot))
+		w.Header().Set(fileHeader, path)
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	isAdmitted := func() bool { return post(newClient(t, ""), s.URL) == "admitted" }
+	if isAdmitted() {
+		t.Error("the proof of another host has been accepted")
+	}
+	if err := os.WriteFile(path+hostSuffix, []byte(otherBoot), 0o600); err != nil || !isAdmitted() {
+		t.Error("the proof of this host's node has been refused", err)
+	}
+	usualFiles = nil
+	if isAdmitted() {
+		t.Error("a note that the server has named has been believed")
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"slices"
 
 	"weedd/volume/base/kernel"
 )
@@ -38,7 +39,7 @@ func Prove(token, path string, h http.Handler) http.Handler {
 			return
 		}
 		local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-		if connection, err := nameConnection(r.TLS, local); err == nil {
+		if connection, err := nameConnection(r.TLS, local, thisHost()); err == nil {
 			w.Header().Set(proofHeader, proofOf(token, r.Header.Get(challengeHeader), connection))
 		}
 		w.Header().Set(fileHeader, url.PathEscape(path))
@@ -55,8 +56,8 @@ func proofOf(token, challenge, connection string) string {
 
 // nameConnection returns what both ends of a connection know, and no other server does: with TLS
 // its channel binding (RFC 9266), and otherwise the server's address. A loopback address is the same on all hosts,
-// so it gets this host's boot id too, or else its name.
-func nameConnection(secure *tls.ConnectionState, server net.Addr) (string, error) {
+// so it gets host too.
+func nameConnection(secure *tls.ConnectionState, server net.Addr, host string) (string, error) {
 	if secure != nil {
 		binding, err := secure.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, 32)
 		return "tls " + string(binding), err
@@ -67,20 +68,28 @@ func nameConnection(secure *tls.ConnectionState, server net.Addr) (string, error
 	}
 	name := netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port()).String()
 	if at.Addr().IsLoopback() {
-		host, _ := os.Hostname()
-		name += " " + cmp.Or(kernel.BootID(), host)
+		name += " " + host
 	}
 	return name, nil
 }
 
+// thisHost returns the boot id that this process sees, or else the host's name.
+func thisHost() string {
+	name, _ := os.Hostname()
+	return cmp.Or(kernel.BootID(), name)
+}
+
 // answer is what a server has said to a challenge.
 type answer struct {
-	challenge, connection string
-	proof, file           string
+	challenge   string
+	connection  []string // each name that a node of this host may give it
+	proof, file string
 }
 
 func (a answer) proves(token string) bool {
-	return hmac.Equal([]byte(a.proof), []byte(proofOf(token, a.challenge, a.connection)))
+	return slices.ContainsFunc(a.connection, func(name string) bool {
+		return hmac.Equal([]byte(a.proof), []byte(proofOf(token, a.challenge, name)))
+	})
 }
 
 var errNoAnswer = errors.New("does not answer like a node with access.s3_only")
@@ -108,6 +117,12 @@ func challenge(ctx context.Context, conn net.Conn, addr string) (a answer, err e
 	if c, ok := conn.(*tls.Conn); ok {
 		secure = new(c.ConnectionState())
 	}
-	a.connection, err = nameConnection(secure, conn.RemoteAddr())
-	return a, err
+	for _, host := range append(notedHosts(), thisHost()) {
+		name, err := nameConnection(secure, conn.RemoteAddr(), host)
+		if err != nil {
+			return a, err
+		}
+		a.connection = append(a.connection, name)
+	}
+	return a, nil
 }
