@@ -75,7 +75,7 @@ func PlanFloating(self Node, group []ViewMaster, nodes []Node) (plan FloatingPla
 		mayHold := n.VRRPPeers != "" && (n.Ready || n.Holding)
 		switch {
 		case n.Version < floatingPeersVersion:
-			plan.HasOldMaster, plan.Waits = true, "master "+host+" has a release before 0.6.0, so every master needs /etc/weedd/floating.env until it is upgraded"
+			plan.HasOldMaster, plan.Waits = true, "master "+host+" has a release before 0.6.0, which does not learn of other masters. Upgrade it"
 		case mayHold && host != own && !slices.Contains(strings.Fields(n.VRRPPeers), own):
 			plan.Waits = cmp.Or(plan.Waits, "master "+host+" does not know this host yet")
 		}

@@ -85,7 +85,7 @@ contents:
   - {src: packaging/caddy/Caddyfile, dst: /usr/share/weedd/examples/Caddyfile, file_info: {mode: 0644}}
   - {src: packaging/logrotate.conf, dst: /usr/share/weedd/examples/logrotate.conf, file_info: {mode: 0644}}
   - {src: packaging/systemd/backup.env, dst: /usr/share/weedd/examples/backup.env, file_info: {mode: 0644}}
-  - {src: packaging/keepalived/floating.env, dst: /usr/share/doc/weedd/examples/floating.env, file_info: {mode: 0644}}
+  - {src: packaging/keepalived/floating.env, dst: /usr/share/weedd/examples/floating.env, file_info: {mode: 0644}}
 
   # The paths of earlier releases, which released-docs.txt lists.
   - {src: ../../../weedd/examples/weedd.toml, dst: /usr/share/doc/weedd/examples/weedd.toml, type: symlink}
@@ -97,6 +97,7 @@ contents:
   - {src: ../../../weedd/examples/Caddyfile, dst: /usr/share/doc/weedd/examples/Caddyfile, type: symlink}
   - {src: ../../../weedd/examples/logrotate.conf, dst: /usr/share/doc/weedd/examples/logrotate.conf, type: symlink}
   - {src: ../../../weedd/examples/backup.env, dst: /usr/share/doc/weedd/examples/backup.env, type: symlink}
+  - {src: ../../../weedd/examples/floating.env, dst: /usr/share/doc/weedd/examples/floating.env, type: symlink}
   - {src: ../../../../daemon/s3/console/testdata/browser.png, dst: /usr/share/doc/weedd/cluster/s3/filebrowser/testdata/browser.png, type: symlink}
   - {src: docs/guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/RUNNING.md, type: symlink}
   - {src: internals/ADOPTION.md, dst: /usr/share/doc/weedd/daemon/docs/ADOPTION.md, type: symlink}

@@ -11,10 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 )
 
-// Floating is what concerns master.floating_address. The zero value means that the node has none.
+// Floating is what concerns master.floating_address. Without that key, Address is "".
 type Floating struct {
 	Address     string
 	OffSubnet   bool     // no subnet of this host contains it
@@ -26,11 +27,14 @@ type Floating struct {
 
 // InspectFloating gathers the facts about the floating address.
 func InspectFloating(ctx context.Context, cfg config.Config) Floating {
-	if !cfg.Master.FloatingAddress.IsValid() {
+	if !cfg.Has(cluster.RoleMaster) {
 		return Floating{}
 	}
-	local, _ := net.InterfaceAddrs() // the configuration could not have been loaded without them
-	f := aboutFloating(cfg, local)
+	var f Floating
+	if cfg.Master.FloatingAddress.IsValid() {
+		local, _ := net.InterfaceAddrs() // the configuration could not have been loaded without them
+		f = aboutFloating(cfg, local)
+	}
 	f.Keepalived = showUnit(ctx, "weedd-floating")
 	if f.Keepalived.Active == "active" {
 		f.Troubles = askFloating(ctx)
@@ -72,6 +76,9 @@ func aboutFloating(cfg config.Config, local []net.Addr) Floating {
 
 func checkFloating(f Facts, found *findings) {
 	a := f.Floating
+	for _, trouble := range a.Troubles {
+		found.warn("weedd-floating: "+trouble, "it goes on by itself once that is mended; its log: journalctl -u weedd-floating -n 50")
+	}
 	if a.Address == "" {
 		return
 	}
@@ -91,9 +98,6 @@ func checkFloating(f Facts, found *findings) {
 			found.warn(fmt.Sprintf("master.floating_address is %s here and %s at %s: the status cannot tell who holds it", a.Address, cmp.Or(o.State.Floating, "not set"), o.Name()),
 				"write the same address on all masters, then on each in turn: "+safeRestart)
 		}
-	}
-	for _, trouble := range a.Troubles {
-		found.warn("weedd-floating: "+trouble, "remove that cause; weedd-floating then goes on by itself")
 	}
 	if u := a.Keepalived; u.Name != "" && (u.Active != "active" || !u.Enabled) {
 		found.warn(u.Name+" is not running, or does not start at boot: without it this host cannot take the floating address",
