@@ -205,3 +205,22 @@ func TestTheGravestComesFirst(t *testing.T) {
 		t.Errorf("in this order: %v", got)
 	}
 }
+
+type listedMesh struct {
+	Mesh
+	nodes []cluster.Node
+}
+
+func (m listedMesh) Members() []cluster.Node { return m.nodes }
+
+func TestADeadNodeWhoseAddressAnotherHasIsNotExamined(t *testing.T) {
+	t.Parallel()
+	nodes := make([]cluster.Node, 3)
+	nodes[0].ID, nodes[0].Gossip = "wiped", "10.0.0.2:7946"
+	nodes[1].ID, nodes[1].Gossip, nodes[1].Alive = "new", "10.0.0.2:7946", true
+	nodes[2].ID, nodes[2].Gossip = "down", "10.0.0.3:7946"
+	s, _ := Responder{State: func() State { return State{} }, Mesh: listedMesh{nodes: nodes}}.state(t.Context(), struct{}{})
+	if len(s.Members) != 2 || s.Members[0].ID != "new" || s.Members[1].ID != "down" {
+		t.Errorf("%+v", s.Members)
+	}
+}

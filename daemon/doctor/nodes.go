@@ -26,7 +26,7 @@ func checkOutgoing(f Facts, found *findings) {
 		switch {
 		case len(dropped) > 0 && len(open)+len(refused) == 0:
 			found.fail(fmt.Sprintf("%s does not answer this host on any port: it is powered off, the network is down, or a firewall blocks it", host),
-				fmt.Sprintf("if it is on, run there: %s", Firewall{}.allowCommand(f.Address)))
+				fmt.Sprintf("if it is gone for good, take it out of gossip.join, and this ends with the next restart; if it is on, run there: %s", Firewall{}.allowCommand(f.Address)))
 		case len(dropped) > 0:
 			found.fail(fmt.Sprintf("a firewall blocks traffic from here to %s: %s", host, portsText(dropped)),
 				fmt.Sprintf("on %s: %s", host, Firewall{}.allowCommand(f.Address)))

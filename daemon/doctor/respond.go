@@ -52,8 +52,12 @@ type (
 
 func (r Responder) state(context.Context, struct{}) (State, error) {
 	s := r.State()
-	for _, n := range r.Mesh.Members() {
-		s.Members = append(s.Members, memberOf(n))
+	nodes := r.Mesh.Members()
+	for _, n := range nodes {
+		isReplaced := !n.Alive && slices.ContainsFunc(nodes, func(o cluster.Node) bool { return o.Alive && o.Gossip == n.Gossip })
+		if !isReplaced {
+			s.Members = append(s.Members, memberOf(n))
+		}
 	}
 	return s, nil
 }
