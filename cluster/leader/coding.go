@@ -34,7 +34,7 @@ type conversionState struct {
 	mu       sync.Mutex
 	backoffs map[volume.ID]backoff
 	summary  cluster.ViewCoding
-	stuck    cluster.ViewProblem // of volumes whose lost shards have no other place; "" for none
+	stuck    cluster.ViewProblem // of volumes whose shards have no place; "" for none
 
 	monitor conversionMonitor
 	stalled []cluster.ViewProblem
@@ -155,8 +155,8 @@ func (c *conversionState) updateSummary(view placement.View, settings placement.
 	maps.DeleteFunc(c.backoffs, func(id volume.ID, a backoff) bool { return findVolume(view, id) == nil || a.expired(now) })
 	c.summary, c.stuck = summary, cluster.ViewProblem{}
 	if found.Stuck > 0 {
-		c.stuck = warnProblem(shardsStuck, "volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.WhyStuck)
-		c.stuck = withFirstStep(c.stuck, "add a volume server, or bring back or make room on one that had shards")
+		c.stuck = warnProblem(shardsStuck, "volumes with shards that have no place (%d): %s", found.Stuck, found.WhyStuck)
+		c.stuck = withFirstStep(c.stuck, "add a volume server, or bring one back, or make room on one")
 	}
 }
 

@@ -517,7 +517,12 @@ func (p *planner) placeShards(l *shardLayout, e *volume.Entry, shardLength int64
 // mayHoldShards reports whether a new copy with shards of e may be on s. Shards stay where copies
 // would be: in the rack, in the data center, or anywhere, as the placement has it.
 func (p *planner) mayHoldShards(s *candidate, e *volume.Entry) bool {
-	if !s.SupportsShards || !s.mayHold(e.Spec) || !s.hasFreeSlot(p.diskTypeOf(s, e)) {
+	return s.hasFreeSlot(p.diskTypeOf(s, e)) && p.suitsShards(s, e)
+}
+
+// suitsShards is mayHoldShards, whatever the state of the node's disks.
+func (p *planner) suitsShards(s *candidate, e *volume.Entry) bool {
+	if !s.SupportsShards || !s.mayHold(e.Spec) {
 		return false
 	}
 	if slices.Contains(s.Blocked, e.Volume) || p.blockedByForeign(s.ID, e) {

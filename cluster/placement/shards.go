@@ -92,46 +92,64 @@ func (d *draft) applyReplicationToShards() {
 	d.beginDecoding(fmt.Sprintf("its replication is being changed to %s", d.next.Spec.Placement))
 }
 
-// spreadShards adds copies that each take one shard of a holder with several, until the shards survive what the new
-// placement asks for. It reports whether the nodes allow that. It changes nothing yet while the volume lacks shards, or
-// one of the nodes is down, is busy, or has yet to drop an old copy.
+// spreadShards carries out planSpread, and reports whether the nodes allow that. It changes nothing yet while the volume
+// lacks shards, or a new node cannot begin.
 func (d *draft) spreadShards() (canSpread bool) {
+	added, shards := d.planSpread()
+	if added == nil {
+		return false
+	}
+	if !d.shardsNeedNothing(d.vol) || !hasEachShardOnce(d.vol.Entry) || slices.ContainsFunc(added, d.cannotBeginShard) {
+		return true
+	}
+	for i, s := range added {
+		d.addJoining(volume.Holder{Node: s.ID}, s, d.vol.shardLength())
+		d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: shards[i]})
+	}
+	d.next.Before = nil
+	d.addReason("its shards are spread over %d nodes, for replication %s", len(d.next.InSync)+len(d.next.Joining), d.next.Spec.Placement)
+	return true
+}
+
+// planSpread chooses nodes that each take one shard of a holder with several, until the shards survive what the new
+// placement asks for. It returns none if there are too few. Nodes that are down count. So do those without room,
+// because whole copies of all volumes would fill the other nodes too.
+func (d *draft) planSpread() (added []*candidate, shards []uint32) {
 	holders, parts := d.holdersAndParts()
 	l, _ := d.layoutOf(holders, parts)
-	held, length := len(l.nodes), d.vol.shardLength()
-	isUsable := func(s *candidate) bool { return d.mayHoldShards(s, &d.next) && d.fitsRebuild(s, length) }
-	mustWait := func(s *candidate) bool {
-		awaitsDrop := func(o Stray) bool {
-			return o.Node == s.ID && !o.Report.IsForeign() && o.Report.State == volume.CopyHealthy
-		} // a new copy would set it aside
-		return !isUsable(s) || s.joining >= d.settings.RepairCopies || slices.ContainsFunc(d.strays[d.next.Volume], awaitsDrop)
-	}
+	held := len(l.nodes)
 	others := slices.DeleteFunc(slices.Clone(d.all), func(s *candidate) bool {
-		return volume.HasNode(holders, s.ID) || !isUsable(s) && (s.Ready || !s.isStaying())
+		isFull := slices.ContainsFunc(s.Disks, func(r volume.DiskReport) bool { return r.Full })
+		isEligible := d.mayHoldShards(s, &d.next) || isFull && s.isStaying() && d.suitsShards(s, &d.next)
+		return volume.HasNode(holders, s.ID) || !isEligible && (s.Ready || !s.isStaying())
 	})
 	slices.SortStableFunc(others, func(a, b *candidate) int {
-		return cmp.Or(falseFirst(mustWait(a), mustWait(b)), cmp.Compare(a.copies, b.copies))
+		return cmp.Or(falseFirst(d.cannotBeginShard(a), d.cannotBeginShard(b)), falseFirst(d.lacksRoomForShard(a), d.lacksRoomForShard(b)), cmp.Compare(a.copies, b.copies))
 	})
 	for ; !l.survivesLosses(d.next.Spec.Placement, 0); others = others[1:] {
 		order := fewestShardsFirst(l.parts)
 		if len(others) == 0 || held == 0 || bits.OnesCount32(l.parts[order[len(order)-1]]) < 2 {
-			return false
+			return nil, nil
 		}
 		fullest := &l.parts[order[len(order)-1]]
 		shard := *fullest & -*fullest
 		*fullest &^= shard
 		l.nodes, l.parts = append(l.nodes, others[0]), append(l.parts, shard)
 	}
-	if !d.shardsNeedNothing(d.vol) || !hasEachShardOnce(d.vol.Entry) || slices.ContainsFunc(l.nodes[held:], mustWait) {
-		return true
+	return l.nodes[held:], l.parts[held:]
+}
+
+func (d *draft) lacksRoomForShard(s *candidate) bool {
+	return s.Ready && !d.fitsRebuild(s, d.vol.shardLength())
+}
+
+// cannotBeginShard reports whether s is down, lacks room, is busy, or has yet to drop an old copy, which a new one would set aside.
+func (d *draft) cannotBeginShard(s *candidate) bool {
+	awaitsDrop := func(o Stray) bool {
+		return o.Node == s.ID && !o.Report.IsForeign() && o.Report.State == volume.CopyHealthy
 	}
-	for i, s := range l.nodes[held:] {
-		d.addJoining(volume.Holder{Node: s.ID}, s, length)
-		d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: l.parts[held+i]})
-	}
-	d.next.Before = nil
-	d.addReason("its shards are spread over %d nodes, for replication %s", len(l.nodes), d.next.Spec.Placement)
-	return true
+	return !d.mayHoldShards(s, &d.next) || !d.fitsRebuild(s, d.vol.shardLength()) || s.joining >= d.settings.RepairCopies ||
+		slices.ContainsFunc(d.strays[d.next.Volume], awaitsDrop)
 }
 
 // exactReport returns the report on exactly copy h, or nil if there is none.

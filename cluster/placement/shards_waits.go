@@ -96,6 +96,13 @@ func (p *planner) whyShardsStuck(vol *Volume) string {
 			unassigned |= d.next.Coding.Shards(h.Copy)
 		}
 	}
+	if unassigned == 0 && isChangingReplication(vol.Entry) && !vol.isConverting() {
+		added, _ := d.planSpread()
+		if i := slices.IndexFunc(added, d.lacksRoomForShard); i >= 0 {
+			return fmt.Sprintf("node %s has no room for a shard, which replication %s needs there; whole copies take more room on fewer nodes: weedd code --undo %d",
+				added[i].ID, d.next.Spec.Placement, vol.Entry.Volume)
+		}
+	}
 	if unassigned == 0 || d.next.Coding.Stage == volume.CodingPlain {
 		return ""
 	}

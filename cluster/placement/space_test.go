@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
 	"weedd/cluster/placement"
 	"weedd/volume"
 )
@@ -231,6 +232,19 @@ func TestShardsAreSpreadForARaisedReplication(t *testing.T) {
 		t.Errorf("beside an old copy: %+v", steps)
 	}
 	delete(w.kept, old)
+	wantSpread(w)
+
+	w = grown() // it waits for room, and says so
+	disk := &w.node("f").Disks[0]
+	w.replicate("002")
+	for _, fenced := range []string{"", "it is full"} {
+		disk.AllB, disk.FreeB, disk.Fenced, disk.Full = 100<<30, 1, fenced, fenced != ""
+		status := placement.ReplicationStatus(w.view(), placement.Settings{}, cluster.Replication{Volumes: []volume.ID{1}})
+		if steps := placement.Reconcile(w.view(), placement.Settings{}); len(steps) > 0 || !strings.Contains(status.Why, "node f has no room") {
+			t.Errorf("without room: %+v, %+v", steps, status)
+		}
+	}
+	w.add("x/r/g")
 	wantSpread(w)
 
 	w = grown() // it waits for a node that is down
