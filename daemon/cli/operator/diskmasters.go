@@ -160,6 +160,9 @@ func (o *diskRequester) awaitMasters(cmd *cobra.Command, host cluster.HostDisks)
 		if !pace.Sleep(cmd.Context(), drainPoll) {
 			return v, fmt.Errorf("stopped waiting: %w", cmd.Context().Err())
 		}
+		if a, err := o.call(cmd.Context(), diskset.Request{}); err == nil { // another command may have removed the disk
+			host = a.HostDisks
+		}
 	}
 }
 
@@ -186,12 +189,16 @@ func (o *diskRequester) step(cmd *cobra.Command, s diskset.Step) (diskset.Answer
 
 // summary returns the view without the list of volumes.
 func (o *requester) summary(cmd *cobra.Command) (cluster.View, error) {
+	return o.query(cmd, cluster.ViewQuery{})
+}
+
+func (o *requester) query(cmd *cobra.Command, q cluster.ViewQuery) (cluster.View, error) {
 	c, err := o.client(cmd.Context())
 	if err != nil {
 		return cluster.View{}, err
 	}
 	defer c.Close()
-	v, err := c.Summary(cmd.Context(), cluster.ViewQuery{})
+	v, err := c.Summary(cmd.Context(), q)
 	if err != nil {
 		return v, command.WithExitCode(command.ExitUnreachable, err)
 	}

@@ -33,6 +33,8 @@ the option to downgrade to 0.5.0. If it is interrupted, even by a power cut, run
 			switch {
 			case err != nil:
 				return fmt.Errorf("nothing was changed: %w", err)
+			case dryRun && a.SurvivesTwo:
+				return o.printDisks(cmd, a, "nothing was changed; the change has begun already, and weedd status shows what is left")
 			case dryRun:
 				return o.printDisks(cmd, a, "nothing was changed; the store can be made to survive two disks")
 			}
@@ -53,7 +55,7 @@ func (o *diskRequester) checkSurviveTwo(cmd *cobra.Command) (diskset.Answer, err
 	if err != nil {
 		return a, err
 	}
-	v, err := o.summary(cmd)
+	v, err := o.query(cmd, cluster.ViewQuery{Limit: cluster.NoLimit})
 	switch {
 	case err != nil:
 		return a, err
@@ -72,8 +74,8 @@ func (o *diskRequester) checkSurviveTwo(cmd *cobra.Command) (diskset.Answer, err
 }
 
 // checkRoomToSurviveTwo returns an error unless the disks take the third copies and two more of the metadata, and six of
-// them a shard of each volume. An eighth of the free space stays free. A disk takes no second copy of a volume, so its
-// room counts only for the data that it lacks.
+// them a shard of each volume. A disk takes volumes whole, and keeps room for one more, so twice the largest stays
+// free, and an eighth of the rest. A disk takes no second copy of a volume, so its room counts only for the data that it lacks.
 func checkRoomToSurviveTwo(v cluster.View) error {
 	plain, metadata := v.Coding.Plain, int64(0)
 	needed := 3*plain.Bytes - plain.Disk
@@ -86,11 +88,19 @@ func checkRoomToSurviveTwo(v cluster.View) error {
 	for _, dir := range v.Summary.Dirs {
 		held[dir.Node] += dir.Disk
 	}
+	var margin int64
+	for _, vol := range v.Volumes {
+		margin = max(margin, 2*vol.Sum().Size)
+		if c := vol.Entry.Coding; c != nil && c.Data+c.Parity > len(v.Nodes) { // it cannot be spread, so it becomes three copies first
+			plain.Bytes += vol.Sum().Size
+			needed += 3 * vol.Sum().Size
+		}
+	}
 	share := v.Coding.Coded.Disk / cluster.DisksToSurviveTwo
 	var room, roomForShards int64
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
-			free := max(int64(d.FreeB)-int64(d.MinFreeB+2*d.KeptB), 0) / 8 * 7
+			free := max(int64(d.FreeB)-int64(d.MinFreeB+2*d.KeptB)-margin, 0) / 8 * 7
 			lacks := max(plain.Bytes-int64(inCopies*float64(held[n.ID])), 0) + metadata
 			room += min(free, lacks)
 			roomForShards += min(held[n.ID]+free, share)

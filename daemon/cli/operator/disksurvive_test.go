@@ -46,3 +46,23 @@ func TestRoomForThirdCopiesDoesNotCountOnDisksThatHaveTheData(t *testing.T) {
 		}
 	}
 }
+
+func TestRoomIsKeptForWholeVolumesAndForThoseWithMoreShardsThanDisks(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		data int
+		free uint64 // on each disk
+		want string
+	}{{4, 232, "<nil>"}, {4, 208, "the fullest lack"}, {10, 264, "<nil>"}, {10, 232, "the further copies take 300 B"}} {
+		v := cluster.View{Summary: &cluster.ViewSummary{}, Coding: cluster.ViewCoding{Coded: cluster.ViewKept{Disk: 150}}, Volumes: []cluster.ViewVolume{{
+			Entry:  volume.Entry{Coding: &volume.Coding{Data: c.data, Parity: 2}},
+			Copies: []cluster.ViewCopy{{InSync: true, Report: &volume.CopyReport{Size: 100}}},
+		}}}
+		for i := range 6 {
+			v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: cluster.NodeID(fmt.Sprint(i))}, Disks: []volume.DiskReport{{FreeB: c.free}}})
+		}
+		if err := checkRoomToSurviveTwo(v); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
