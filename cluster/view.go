@@ -79,6 +79,7 @@ type ViewSpace struct {
 	Freeable  int64 `json:"freeable"`  // the part of these that compactions free when it is needed
 	Usable    int64 `json:"usable"`    // bytes of new data that fit into them
 	Copies    int   `json:"copies"`    // in which that data is kept, by the default replication
+	Even      int64 `json:"even"`      // the part of Available that shards can take, which need as much room on each of several nodes
 }
 
 // UnknownSeconds is the ViewWork.Seconds of work whose rate is not known yet.

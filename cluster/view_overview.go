@@ -31,7 +31,7 @@ func (v View) Survival() ViewFact {
 func (v View) UsableNote() string {
 	s, coded := v.Space, v.Coding.Coded
 	text := "in " + volume.Count(s.Copies, "copy")
-	if inShards := int64(float64(s.Usable) * float64(s.Copies) * float64(coded.Bytes) / float64(max(coded.Disk, 1))); inShards > s.Usable {
+	if inShards := int64(float64(s.Even) * float64(coded.Bytes) / float64(max(coded.Disk, 1))); inShards > s.Usable {
 		text += ", or about " + Bytes(inShards) + " once it is in shards"
 	}
 	if s.Freeable > 0 {

@@ -79,6 +79,10 @@ func (s *spaceState) sum(nodes []cluster.ViewNode, copies int) (space cluster.Vi
 		space.Available += ofNodes[i]
 	}
 	space.Usable, space.Copies = usable(ofNodes, copies), copies
+	const usualWidth = 6 // of 4+2
+	alive := slices.DeleteFunc(slices.Clone(nodes), func(n cluster.ViewNode) bool { return !n.Alive })
+	width := max(min(len(alive), usualWidth), 1)
+	space.Even = int64(width) * usable(ofNodes, width)
 	return space
 }
 

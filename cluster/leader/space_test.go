@@ -1,6 +1,11 @@
 package leader
 
-import "testing"
+import (
+	"testing"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
 
 func TestUsableSpaceNeedsRoomOnAsManyNodesAsThereAreCopies(t *testing.T) {
 	t.Parallel()
@@ -14,6 +19,19 @@ func TestUsableSpaceNeedsRoomOnAsManyNodesAsThereAreCopies(t *testing.T) {
 	} {
 		if got := usable(c.room, c.copies); got != c.want {
 			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}
+
+func TestShardsCanTakeOnlyTheRoomThatEnoughNodesHave(t *testing.T) {
+	t.Parallel()
+	for want, free := range map[int64][]uint64{30: {100, 10, 10}, 6: {100, 100, 100, 100, 1, 1}, 66: {10, 10, 10, 10, 10, 10, 10}} {
+		nodes := []cluster.ViewNode{{}} // a dead one
+		for _, bytes := range free {
+			nodes = append(nodes, cluster.ViewNode{Alive: true, Disks: []volume.DiskReport{{FreeB: bytes}}})
+		}
+		if got := new(spaceState).sum(nodes, 2).Even; got != want {
+			t.Errorf("%v: %d, want %d", free, got, want)
 		}
 	}
 }

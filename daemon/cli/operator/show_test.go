@@ -71,7 +71,7 @@ func TestTheStatusNamesDisksByTheirMountPoints(t *testing.T) {
 func TestTheStatusLeadsWithWhatItsUserHas(t *testing.T) {
 	v := threeDisks()
 	v.Survives, v.Oldest = "no dead disk: it has a single copy", cluster.FirstRelease(5)
-	v.Space, v.Backup = cluster.ViewSpace{Available: 6 << 30, Usable: 3 << 30, Copies: 2}, &cluster.ViewBackup{}
+	v.Space, v.Backup = cluster.ViewSpace{Available: 6 << 30, Usable: 3 << 30, Copies: 2, Even: 6 << 30}, &cluster.ViewBackup{}
 	v.Coding.Coded.Bytes, v.Coding.Coded.Disk = 2, 3
 	v.S3.Contents = &cluster.S3Contents{Buckets: 2, Objects: 7}
 	text := strings.Join(strings.Fields(viewText(v, viewOptions{})), " ")
