@@ -120,6 +120,7 @@ contents:
   - {src: internals/GLOSSARY.md, dst: /usr/share/doc/weedd/daemon/docs/GLOSSARY.md, type: symlink}
   - {src: seaweedfs/GRPC.md, dst: /usr/share/doc/weedd/daemon/docs/GRPC.md, type: symlink}
   - {src: reference/HTTP.md, dst: /usr/share/doc/weedd/daemon/docs/HTTP.md, type: symlink}
+  - {src: reference/IMPORT.md, dst: /usr/share/doc/weedd/daemon/docs/IMPORT.md, type: symlink}
   - {src: guide/FILES.md, dst: /usr/share/doc/weedd/daemon/docs/LISTING.md, type: symlink}
   - {src: internals/MAINTAINING.md, dst: /usr/share/doc/weedd/daemon/docs/MAINTAINING.md, type: symlink}
   - {src: internals/MASTERS.md, dst: /usr/share/doc/weedd/daemon/docs/MASTERS.md, type: symlink}
