@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -208,7 +209,12 @@ func queryNodes(ctx context.Context, cfg config.Config, home func() datadir.Summ
 
 // gatherFacts collects all facts in parallel.
 func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect dirInspector) doctor.Facts {
+	unit := doctor.InspectUnit(ctx, absolute(path))
+	if _, err := os.Stat(doctor.UnitKeyFile); unit.Name != "" && err == nil {
+		cfg.ClusterKey = cmp.Or(cfg.ClusterKey, doctor.UnitKeyFile)
+	}
 	f := doctor.AboutNode(cfg, daemon.Memory())
+	f.Unit = unit
 	f.Release = buildVersion(command.EnvOf(ctx)).Version
 	var queryErr error
 	var home datadir.Summary
@@ -228,7 +234,6 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 		})
 	}
 	all.Go(func() { f.Joins = doctor.InspectJoins(ctx, cfg) })
-	all.Go(func() { f.Unit = doctor.InspectUnit(ctx, absolute(path)) })
 	all.Go(func() { f.Floating = doctor.InspectFloating(ctx, cfg) })
 	all.Go(func() { f.Firewall = doctor.InspectFirewall(ctx) })
 	all.Wait()

@@ -53,6 +53,9 @@ func output(ctx context.Context, name string, args ...string) ([]byte, error) {
 	return cmd.Output()
 }
 
+// UnitKeyFile is the cluster key that our units give to the daemon, also if its configuration names none.
+const UnitKeyFile = "/etc/weedd/cluster.key"
+
 // InspectUnit asks systemd, if it runs here, for the unit that runs a node with this
 // configuration file.
 func InspectUnit(ctx context.Context, config string) Unit {

@@ -152,7 +152,7 @@ func checkKeys(f Facts, found *findings) {
 	}
 	for _, host := range hosts {
 		found.fail(fmt.Sprintf("%s has a different cluster key than this host, or none: the two refuse each other", host),
-			fmt.Sprintf("compare on both: sha256sum %s; copy the right one over, then: systemctl restart weedd", cmp.Or(f.KeyFile, "/etc/weedd/cluster.key")))
+			fmt.Sprintf("compare on both: sha256sum %s; copy the right one over, then: systemctl restart weedd", cmp.Or(f.KeyFile, UnitKeyFile)))
 	}
 }
 
