@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -98,9 +99,14 @@ func checkRoomToSurviveTwo(v cluster.View) error {
 	}
 	share := v.Coding.Coded.Disk / cluster.DisksToSurviveTwo
 	var room, roomForShards int64
+	var tooFull []string
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
-			free := max(int64(d.FreeB)-int64(d.MinFreeB+2*d.KeptB)-margin, 0) / 8 * 7
+			spare := int64(d.FreeB) - int64(d.MinFreeB+2*d.KeptB) - margin
+			if spare < 0 {
+				tooFull = append(tooFull, fmt.Sprintf("%s lacks %s", v.Names().Of(n.ID), command.FormatBytes(-spare)))
+			}
+			free := max(spare, 0) / 8 * 7
 			lacks := max(plain.Bytes-int64(inCopies*float64(held[n.ID])), 0) + metadata
 			room += min(free, lacks)
 			roomForShards += min(held[n.ID]+free, share)
@@ -108,8 +114,10 @@ func checkRoomToSurviveTwo(v cluster.View) error {
 	}
 	const advice = "add a disk, or delete objects"
 	switch lacking := share*cluster.DisksToSurviveTwo - roomForShards; {
+	case share > 0 && len(v.Nodes)-len(tooFull) < cluster.DisksToSurviveTwo: // a disk gives shards up only after others have taken them
+		return fmt.Errorf("six disks need room for new shards, and %s; wait until weedd has balanced the disks, %s", strings.Join(tooFull, ", "), advice)
 	case room < needed:
-		return fmt.Errorf("the further copies take %s, and the disks that lack them have room for %s; %s", command.FormatBytes(needed), command.FormatBytes(room), advice)
+		return fmt.Errorf("the further copies take %s, and the disks that lack them have room for %s beside their reserves; %s", command.FormatBytes(needed), command.FormatBytes(room), advice)
 	case lacking > 0:
 		return fmt.Errorf("six disks must each take %s of shards, and the fullest lack %s for that; %s", command.FormatBytes(share), command.FormatBytes(lacking), advice)
 	}
