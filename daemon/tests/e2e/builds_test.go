@@ -23,7 +23,7 @@ import (
 func portableBuild(t *testing.T, _ string) {
 	binary := filepath.Join(t.TempDir(), "weedd")
 	mustRun(t, "go", "build", "-tags", "portable", "-o", binary, "weedd/daemon/weedd")
-	if code, _, said := tool(t, binary, "server", "--address", newNetwork()+"1:9000", t.TempDir(), t.TempDir(), t.TempDir()); code != 2 || !strings.Contains(said, "needs Linux") {
+	if code, _, said := tool(t, "env", "WEEDD_S3_ACCESS_KEY=admin", "WEEDD_S3_SECRET_KEY=a-secret-for-this-test", binary, "server", "--address", newNetwork()+"1:9000", t.TempDir(), t.TempDir(), t.TempDir()); code != 2 || !strings.Contains(said, "needs Linux") {
 		t.Errorf("several disks: exit code %d\n%s", code, said)
 	}
 
