@@ -169,7 +169,7 @@ func (w *world) disturb() {
 	case 7:
 		w.report(h.Node, volume.Report{RemovedVolumes: []volume.ID{e.Volume}})
 	case 8: // a stray, or a foreign copy
-		c := healthyCopy(e, volume.Holder{Copy: volume.CopyID(w.rnd.IntN(2) << 40)})
+		c := healthyCopy(e, volume.Holder{Copy: volume.CopyID(w.rnd.IntN(2)) << 40})
 		c.Contests, c.Adoptable, c.Volume = w.rnd.IntN(2) == 0, c.Copy == 0, pick(w, []volume.ID{e.Volume, e.Volume, 999})
 		w.report(id, volume.Report{Copies: []volume.CopyReport{c}})
 	case 9: // another goroutine asks about a catalog that never comes
