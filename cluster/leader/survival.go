@@ -126,7 +126,7 @@ func survivalOfTwo(disks *cluster.HostDisks, lacksCopies bool, ofData, ofService
 	case ofData == 1 && lacksCopies:
 		return "any one disk, not yet two: some volumes lack a copy or shards"
 	case ofData == 1:
-		return "any one disk, not yet two: some volumes have a lower replication; weedd disk survive 2 raises that"
+		return "any one disk, not yet two: some volumes have a lower replication; run weedd disk survive 2, unless it is still running"
 	}
 	return "any one disk, not yet two: fewer than five copies of the metadata are up to date and have room"
 }

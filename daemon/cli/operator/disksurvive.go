@@ -115,7 +115,7 @@ func checkRoomToSurviveTwo(v cluster.View) error {
 	const advice = "add a disk, or delete objects"
 	switch lacking := share*cluster.DisksToSurviveTwo - roomForShards; {
 	case share > 0 && len(v.Nodes)-len(tooFull) < cluster.DisksToSurviveTwo: // a disk gives shards up only after others have taken them
-		return fmt.Errorf("six disks need room for new shards, and %s; wait until weedd has balanced the disks, %s", strings.Join(tooFull, ", "), advice)
+		return fmt.Errorf("six disks need room for new shards: %s; try again once weedd has balanced the disks, or else %s", strings.Join(tooFull, ", "), advice)
 	case room < needed:
 		return fmt.Errorf("the further copies take %s, and the disks that lack them have room for %s beside their reserves; %s", command.FormatBytes(needed), command.FormatBytes(room), advice)
 	case lacking > 0:

@@ -53,7 +53,7 @@ func TestRoomIsKeptForWholeVolumesAndForThoseWithMoreShardsThanDisks(t *testing.
 		data int
 		free uint64 // on each disk
 		want string
-	}{{4, 232, "<nil>"}, {4, 208, "the fullest lack"}, {4, 199, "lacks 1 B; wait"}, {10, 264, "<nil>"}, {10, 232, "the further copies take 300 B"}} {
+	}{{4, 232, "<nil>"}, {4, 208, "the fullest lack"}, {4, 199, "lacks 1 B; try again"}, {10, 264, "<nil>"}, {10, 232, "the further copies take 300 B"}} {
 		v := cluster.View{Summary: &cluster.ViewSummary{}, Coding: cluster.ViewCoding{Coded: cluster.ViewKept{Disk: 150}}, Volumes: []cluster.ViewVolume{{
 			Entry:  volume.Entry{Coding: &volume.Coding{Data: c.data, Parity: 2}},
 			Copies: []cluster.ViewCopy{{InSync: true, Report: &volume.CopyReport{Size: 100}}},
