@@ -393,6 +393,12 @@ func TestDisksUnit(t *testing.T) {
 		})
 	})
 	h.hasAll("at the end")
+	h.part("on another host, the doctor uses the key that only the unit names", func() {
+		single := h.newDiskHost(hosts[1])
+		single.upload("1")
+		single.sh("cd /root\n" + single.printed("../../daemon/docs/guide/INSTALL-BY-HAND.md", "one-node.toml"))
+		single.await("weedd doctor >/dev/null && echo passes", "^passes\n$")
+	})
 }
 
 // timedRestart reports how long a restart keeps a client from writing.
