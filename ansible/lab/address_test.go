@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -174,17 +175,26 @@ var tools = map[string]string{
 		copy in "$remote"; copy "$remote" rclone.out; diff -r in rclone.out`,
 }
 
-// underTools calls do while all tools repeat their work. None may fail, or print anything.
-func (r *reader) underTools(x *story, what string, do func()) {
+// brokenDownloads is all that aws prints at limit 28.
+var brokenDownloads = regexp.MustCompile(`^(download failed: .*Connection broken.*\n?)+$`)
+
+// underTools calls do while all tools repeat their work. None may fail, or print anything, except that aws may
+// meet limit 28 once if do cuts connections.
+func (r *reader) underTools(x *story, what string, cuts bool, do func()) {
 	stop := make(chan struct{})
 	var warm, running sync.WaitGroup
 	for name, commands := range tools {
 		warm.Add(1)
 		running.Go(func() {
 			var longest time.Duration
+			mayBreak := cuts && name == "aws"
 			for round := 0; ; round++ {
 				began := time.Now()
 				out, err := r.aside("cd ~; TOOLS='" + os.Getenv("E2E_S3_CLIENTS") + "'\n" + commands)
+				if mayBreak && round > 0 && brokenDownloads.MatchString(out) {
+					mayBreak = false
+					continue
+				}
 				if err != nil || out != "" {
 					x.t.Errorf("%s: %s: %v\n%s", what, name, err, out)
 				}
@@ -223,7 +233,7 @@ func (r *reader) toolsBearFaults(x *story) {
 		}
 		x.explaining(f.name, f.explains, func() {
 			holder := x.holder()
-			r.underTools(x, f.name, func() { x.onHolder(holder, f.inject) }) // they must finish without that host
+			r.underTools(x, f.name, f.within > 0, func() { x.onHolder(holder, f.inject) }) // they must finish without that host
 			x.onHolder(holder, f.heal)
 			x.holder()
 		})
@@ -296,7 +306,7 @@ func (r *reader) upgrade(x *story) {
 	}
 	back := func() { r.must(x, "ansible-playbook "+upgrade("1"), `PLAY RECAP`) }
 	if _, err := os.Stat(r.home + "/in"); err == nil {
-		r.underTools(x, "upgrade.yml", back)
+		r.underTools(x, "upgrade.yml", false, back)
 	} else {
 		back()
 	}
