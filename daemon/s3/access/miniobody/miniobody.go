@@ -1,9 +1,11 @@
-package minioiam
+// Package miniobody seals and opens the bodies that MinIO's API for admins encrypts with the caller's secret.
+package miniobody
 
 import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/pbkdf2"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -13,7 +15,7 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// An encrypted answer has a salt, a byte for the method, the beginning of all nonces, and then sealed pieces. A nonce ends
+// An encrypted body has a salt, a byte for the method, the beginning of all nonces, and then sealed pieces. A nonce ends
 // with the number of its piece, from 1. A piece's additional data is a flag, and the tag of an empty piece 0.
 const (
 	saltSize    = 32
@@ -29,31 +31,50 @@ const (
 	pbkdf2WithAES
 )
 
-var errUndecryptable = errors.New("the answer cannot be decrypted")
+var errUndecryptable = errors.New("the body cannot be decrypted")
 
-// decrypt opens an answer that MinIO has encrypted with the caller's secret.
-func decrypt(secret string, answer []byte) (plain []byte, _ error) {
-	if len(answer) <= headSize {
+// Open decrypts a body. That may take 64 MiB of memory, and a tenth of a second.
+func Open(secret string, body []byte) (plain []byte, _ error) {
+	if len(body) <= headSize {
 		return nil, errUndecryptable
 	}
-	aead, err := cipherFor(answer[saltSize], secret, answer[:saltSize])
+	aead, err := cipherFor(body[saltSize], secret, body[:saltSize])
 	if err != nil {
 		return nil, err
 	}
+	return eachPiece(aead, body[:headSize], nil, body[headSize:], pieceSize+aead.Overhead(), aead.Open)
+}
+
+// Seal encrypts a body that is not empty, by the method that costs least.
+func Seal(secret string, plain []byte) ([]byte, error) {
+	head := make([]byte, headSize)
+	rand.Read(head)
+	head[saltSize] = pbkdf2WithAES
+	aead, err := cipherFor(pbkdf2WithAES, secret, head[:saltSize])
+	if err != nil {
+		return nil, err
+	}
+	return eachPiece(aead, head, head, plain, pieceSize, func(out, nonce, piece, additional []byte) ([]byte, error) {
+		return aead.Seal(out, nonce, piece, additional), nil
+	})
+}
+
+// eachPiece cuts in into pieces of a size, and has convert append each to out.
+func eachPiece(aead cipher.AEAD, head, out, in []byte, size int, convert func(out, nonce, piece, additional []byte) ([]byte, error)) (_ []byte, err error) {
 	nonce := func(number int) []byte {
-		return binary.LittleEndian.AppendUint32(slices.Clone(answer[saltSize+1:headSize]), uint32(number))
+		return binary.LittleEndian.AppendUint32(slices.Clone(head[saltSize+1:]), uint32(number))
 	}
 	additional := aead.Seal([]byte{0}, nonce(0), nil, nil)
-	pieces := slices.Collect(slices.Chunk(answer[headSize:], pieceSize+aead.Overhead()))
+	pieces := slices.Collect(slices.Chunk(in, size))
 	for i, piece := range pieces {
 		if i == len(pieces)-1 {
 			additional[0] = isLastPiece
 		}
-		if plain, err = aead.Open(plain, nonce(i+1), piece, additional); err != nil {
+		if out, err = convert(out, nonce(i+1), piece, additional); err != nil {
 			return nil, errUndecryptable
 		}
 	}
-	return plain, nil
+	return out, nil
 }
 
 func cipherFor(method byte, secret string, salt []byte) (_ cipher.AEAD, err error) {
