@@ -40,9 +40,18 @@ type S3Contents struct {
 	ActiveKey string `json:"active_key,omitempty"`
 	// NeededKeys are the ids of that key, and of all that blobs or secrets are encrypted with.
 	NeededKeys []string `json:"needed_keys,omitempty"`
+	// Expiring are the access keys that are in use, and expire within a week.
+	Expiring S3Expiring `json:"expiring,omitzero"`
 	// Usage may be 20 s older than the rest.
 	Usage S3Usage `json:"usage,omitzero"`
 	S3Sweep
+}
+
+// S3Expiring counts access keys, and describes the one that expires first.
+type S3Expiring struct {
+	Count int64     `json:"count"`
+	Key   string    `json:"key"` // the name of its key
+	At    time.Time `json:"at"`
 }
 
 // S3Sweep is what the leader of the metadata has found among the blobs.

@@ -101,7 +101,7 @@ func (d *Daemon) startS3() {
 		Pictures: objects.Resizer{Editor: d.images, Downloads: p.downloads}, Issuers: d.issuers, Note: d.auditedMetadata().Note,
 
 		Websites: d.websites(tlsConfig != nil), OnlyVersion4: !d.cfg.S3.SignatureV2, CheckKeys: role.CheckKeys, Site: replicaSite{d.master.adminCalls, d},
-		LikeMinIO: d.cfg.S3.LikeMinIO, Console: consolePort(d.cfg),
+		Version: d.opts.Version, LikeMinIO: d.cfg.S3.LikeMinIO, Console: consolePort(d.cfg),
 		Origins: buckets.StoreOrigins{Configured: d.cfg.S3.CORSOrigins, MinIO: d.cfg.S3.MinIOOrigins, MinIOForAll: d.cfg.S3.MinIOCORS},
 	})
 	p.setLimits(d.cfg)

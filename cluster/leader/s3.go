@@ -25,6 +25,7 @@ const (
 	sweepIncomplete   problemType = "sweep-incomplete"
 	garbageOverdue    problemType = "garbage-overdue"
 	nearQuota         problemType = "bucket-near-quota"
+	accessKeyExpires  problemType = "access-key-expires"
 	importUnfinished  problemType = "import-unfinished"
 	auditDrops        problemType = "audit-log-drops"
 	issuerFails       problemType = "issuer-fails"
@@ -58,6 +59,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 		problems = append(problems, s3ContentsProblems(v)...)
 		problems = append(problems, encryptionProblems(s.NamesState)...)
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)
+		problems = append(problems, expiryProblems(s.Contents.Expiring)...)
 		problems = append(problems, importProblems(s.Contents.Usage)...)
 	}
 	return append(problems, withDownServers(v, returnHelpsSalvage, metadataLossProblems(v)...)...)
@@ -227,4 +229,16 @@ func quotaProblems(u cluster.S3Usage) []cluster.ViewProblem {
 		what = fmt.Sprintf("%d buckets are near their quota or at it; %s", u.NearQuota, what)
 	}
 	return []cluster.ViewProblem{withFirstStep(infoProblem(nearQuota, "%s", what), "delete objects or old versions, or raise the quota with weedd s3 bucket set; weedd s3 bucket list shows the usage")}
+}
+
+func expiryProblems(e cluster.S3Expiring) []cluster.ViewProblem {
+	if e.Count == 0 {
+		return nil
+	}
+	what := fmt.Sprintf("an access key of key %s is in use, and expires at %s", e.Key, e.At.UTC().Format("2006-01-02 15:04 UTC"))
+	if e.Count > 1 {
+		what += fmt.Sprintf("; %d such access keys expire within a week", e.Count)
+	}
+	return []cluster.ViewProblem{withFirstStep(warnProblem(accessKeyExpires, "%s", what),
+		"if its clients are to go on, give them a new one from weedd s3 key access add, and remove the old one; weedd s3 key access list shows the ends")}
 }

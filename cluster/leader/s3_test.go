@@ -50,6 +50,9 @@ var s3Cases = []problemCase{
 		s.Contents.GarbageOverdueSeconds, s.Contents.Undeletable = 7*3600, "volume 7: volume is read-only"
 	})},
 	{is: "import-unfinished", says: "bucket logs is being imported from https://minio:9000, and is read-only until that is finished; weedd s3 bucket list shows all 2", cause: withS3(beingImported)},
+	{is: "access-key-expires", says: "an access key of key app is in use, and expires at 2030-01-31 00:00 UTC; 2 such", cause: withS3(func(s *cluster.ViewS3) {
+		s.Contents.Expiring = cluster.S3Expiring{Count: 2, Key: "app", At: time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)}
+	})},
 	{is: "bucket-near-quota", says: "2 buckets are near their quota or at it; bucket logs uses 99% of its quota", cause: withS3(nearTheirQuota)},
 	{is: "issuer-fails", says: "m2:9333 cannot fetch the keys of the issuer https://id.example.org", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].FailingIssuer = "https://id.example.org" })},
 	{is: "audit-log-drops", says: "m2:9333: the audit log of S3 is incomplete: no space", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].AuditTrouble = "no space" })},

@@ -13,7 +13,7 @@ import (
 var adminKeyRoutes = []string{
 	"GET /ui/index.html", "GET /cluster/view",
 	"POST /cluster/s3/list", "POST /cluster/s3/keys", "POST /cluster/s3/access-keys", "POST /cluster/s3/key-policies",
-	"POST /cluster/s3/buckets", "POST /cluster/s3/explain",
+	"POST /cluster/s3/policies", "POST /cluster/s3/groups", "POST /cluster/s3/buckets", "POST /cluster/s3/explain",
 }
 
 // forAdminKeys returns a handler that serves only adminKeyRoutes. It checks neither the client's address nor the

@@ -36,7 +36,7 @@ const (
 	sealedFormat = 4
 	// newerKeysFormat is that of a run with keys that an older build would leave out, such as those with policies.
 	newerKeysFormat = 5
-	// markedFormat is that of a run with a bucket like MinIO. An older build would drop the mark, and so let ACLs publish objects.
+	// markedFormat is that of a run with a bucket like MinIO, or with rights of 0.6.0. An older build would drop them, and so open access.
 	markedFormat = 6
 )
 

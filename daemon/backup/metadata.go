@@ -40,12 +40,14 @@ type Metadata struct {
 	NewerKeys int `json:"newer_keys,omitempty"`
 	// MarkedBuckets are those of Buckets that are like MinIO, which releases before 0.6.0 cannot restore.
 	MarkedBuckets int `json:"marked_buckets,omitempty"`
+	// NewerRights counts the named policies, groups, keys and buckets' policies that releases before 0.6.0 cannot restore.
+	NewerRights int `json:"newer_rights,omitempty"`
 }
 
 // format returns the lowest format of a run that can have this metadata.
 func (n *Metadata) format() int {
 	switch {
-	case n.MarkedBuckets > 0:
+	case n.MarkedBuckets > 0, n.NewerRights > 0:
 		return markedFormat
 	case n.NewerKeys > 0:
 		return newerKeysFormat

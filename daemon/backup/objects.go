@@ -48,6 +48,8 @@ func (s Scope) String() string { return URL(s.Bucket, s.Prefix) }
 // Visitor gets what VisitMetadata finds. What has no function is skipped.
 type Visitor struct {
 	Mark   func(metadata.Mark)
+	Policy func(*metadata.NamedPolicy)
+	Group  func(*metadata.Group)
 	Key    func(*metadata.Key, []metadata.KeyPolicy) error
 	Target func(*metadata.Target) error
 	Bucket func(*metadata.Bucket) error
@@ -74,7 +76,7 @@ func (o *Object) URL() string {
 
 var errPastScope = errors.New("the rest is outside the scope")
 
-// VisitMetadata visits all marks, keys and targets, and then each bucket in the scope followed by its objects in the scope, in
+// VisitMetadata visits all marks, named policies, groups, keys and targets, and then each bucket in the scope followed by its objects in the scope, in
 // the order of their names. The versions of a key come newest first. It holds one of them at a time.
 // ErrDamaged says that the rest is lost.
 func VisitMetadata(ctx context.Context, dir *Dir, n *Metadata, scope Scope, visit Visitor) error {
@@ -99,6 +101,10 @@ func (r *metadataVisit) readLine(kind string, value []byte) error {
 	case item == nil:
 	case item.Mark != nil && r.visit.Mark != nil:
 		r.visit.Mark(*item.Mark)
+	case item.NamedPolicy != nil && r.visit.Policy != nil:
+		r.visit.Policy(item.NamedPolicy)
+	case item.Group != nil && r.visit.Group != nil:
+		r.visit.Group(item.Group)
 	case item.Key != nil && r.visit.Key != nil:
 		return r.visit.Key(item.Key, item.Policies)
 	case item.Target != nil && r.visit.Target != nil:

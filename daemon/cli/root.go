@@ -87,7 +87,7 @@ func groupByTask(root, s3 *cobra.Command) {
 	root.SetCompletionCommandGroupID("help")
 	addHeading(root, "SeaweedFS", "weed")
 
-	addHeading(s3, "access and buckets", "key", "bucket", "explain", "lifecycle", "encryption", "import")
+	addHeading(s3, "access and buckets", "key", "policy", "group", "bucket", "explain", "lifecycle", "encryption", "import")
 	addHeading(s3, "events and other sites", "target", "replica", "watch")
 	addHeading(s3, "maintain", "replication", "check", "compact")
 	addHeading(s3, "emergencies", "rewind", "salvage", "reset-time")

@@ -93,16 +93,26 @@ func (s S3) readDocument() (doc declaration.Document, err error) {
 	}
 	for _, key := range doc.Keys {
 		for name, policy := range key.Policies {
-			if strings.HasPrefix(strings.TrimSpace(policy), "{") {
-				continue
-			}
-			if text, err = textfile.Read(s.besideDeclaration(policy)); err != nil {
+			if key.Policies[name], err = s.readPolicy(policy); err != nil {
 				return doc, fmt.Errorf("key %.80q: policy %.80q is neither JSON nor a file: %w", key.Name, name, err)
 			}
-			key.Policies[name] = string(text)
+		}
+	}
+	for i, p := range doc.Policies {
+		if doc.Policies[i].Document, err = s.readPolicy(p.Document); err != nil {
+			return doc, fmt.Errorf("policy %.80q: document is neither JSON nor a file: %w", p.Name, err)
 		}
 	}
 	return doc, nil
+}
+
+// readPolicy returns a policy that is given as its JSON, or as a file.
+func (s S3) readPolicy(given string) (string, error) {
+	if strings.HasPrefix(strings.TrimSpace(given), "{") {
+		return given, nil
+	}
+	text, err := textfile.Read(s.besideDeclaration(given))
+	return string(text), err
 }
 
 // explainDocument words an error of the decoder for the operator. It quotes no value.
@@ -111,7 +121,7 @@ func explainDocument(err error) (explained error) {
 		for _, e := range unknown.Errors {
 			line, _ := e.Position()
 			name := e.Key()[len(e.Key())-1]
-			hint := cmp.Or(fieldsOfTable[e.Key()[0]], "each field belongs below [[keys]] or [[buckets]]")
+			hint := cmp.Or(fieldsOfTable[e.Key()[0]], "each field belongs below [[keys]], [[buckets]], [[policies]] or [[groups]]")
 			explained = errors.Join(explained, fmt.Errorf("line %d: unknown field %s; %s", line, volume.Clip(name), hint))
 		}
 		return explained
@@ -129,6 +139,8 @@ func explainDocument(err error) (explained error) {
 
 // fieldsOfTable has the end of the complaint about an unknown field, by the table that it is in.
 var fieldsOfTable = map[string]string{
-	"keys":    "a key has name, access_key, secret_file, admin, create_buckets, request_limit, read, write, own and policies",
-	"buckets": "a bucket has name, anonymous, versioning and cors; a CORS rule has id, origins, methods, headers, expose_headers and max_age_seconds",
+	"keys":     "a key has name, access_key, secret_file, admin, create_buckets, request_limit, read, write, own, policies, attach and groups",
+	"policies": "a policy has name and document",
+	"groups":   "a group has name and attach; each member names it in groups",
+	"buckets":  "a bucket has name, anonymous, versioning and cors; a CORS rule has id, origins, methods, headers, expose_headers and max_age_seconds",
 }

@@ -413,6 +413,17 @@ groups:
             has stopped without a recovery, metadata may have been lost.
           command: "weedd status; weedd s3 check"
 
+      - alert: WeeddAccessKeyExpires
+        expr: max by (cluster) (weedd_s3_access_keys_expiring) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "An access key of S3 is in use, and expires within a week"
+          description: >-
+            Its clients are refused from then on. If they are to go on, give them a new access key, and remove the
+            old one.
+          command: "weedd status; weedd s3 key access list"
+
       - alert: WeeddBucketNearQuota
         expr: max by (cluster, bucket) (weedd_s3_bucket_quota_used_ratio) >= 0.9
         for: 15m

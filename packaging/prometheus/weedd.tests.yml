@@ -517,11 +517,13 @@ tests:
           - {labels: '{alertname="WeeddNamesDegraded",cluster="behind"}', value: 1}
           - {labels: '{alertname="WeeddNamesDiskFull",cluster="full"}', value: 1}
 
-  - name: quotas and the audit log
+  - name: quotas, access keys and the audit log
     interval: 1m
     input_series:
       - {series: 'weedd_s3_bucket_quota_used_ratio{cluster="a",bucket="logs"}', values: "0.95x30"}
       - {series: 'weedd_s3_bucket_quota_used_ratio{cluster="a",bucket="photos"}', values: "0.89x30"}
+      - {series: 'weedd_s3_access_keys_expiring{cluster="a"}', values: "0x30"}
+      - {series: 'weedd_s3_access_keys_expiring{cluster="soon"}', values: "2x30"}
       - {series: 'weedd_s3_audit_lines_total{cluster="a",result="written"}', values: "0+10x30"}
       - {series: 'weedd_s3_audit_lines_total{cluster="a",result="dropped"}', values: "7x30"}
       - {series: 'weedd_s3_audit_lines_total{cluster="full",result="dropped"}', values: "0x14 3x15"}
@@ -530,6 +532,7 @@ tests:
       - expr: 'count by (alertname, cluster, bucket) (ALERTS{alertstate="firing"})'
         eval_time: 16m
         exp_samples:
+          - {labels: '{alertname="WeeddAccessKeyExpires",cluster="soon"}', value: 1}
           - {labels: '{alertname="WeeddBucketNearQuota",cluster="a",bucket="logs"}', value: 1}
           - {labels: '{alertname="WeeddAuditLogDrops",cluster="full"}', value: 1}
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/access/manage"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
 )
@@ -41,6 +42,10 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *metadata.Sum
 	interrupted := !r.sameStore && summary.Usage.Objects == 0 && areAmong(answer.Keys, saved)
 	wanted := r.opt.Keys || whole && (len(answer.Keys) == 0 || interrupted || r.marks.isFirst)
 	r.marks.restoresKeys = wanted && whole && !r.sameStore
+	isKept := func(k metadata.Key) bool { return !slices.Contains(r.opt.ReplaceKeys, k.Name) }
+	if err := r.restoreShared(ctx, wanted, slices.DeleteFunc(slices.Clone(saved), isKept)); err != nil {
+		return err
+	}
 	for _, k := range saved {
 		switch {
 		case slices.Contains(r.opt.ReplaceKeys, k.Name):
@@ -59,12 +64,14 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *metadata.Sum
 	return nil
 }
 
-// savedKeys returns the keys of the backup, by name, and notes its marks. It fails if one that is to be
+// savedKeys returns the keys of the backup, by name, and notes its marks, named policies and groups. It fails if one that is to be
 // replaced is not among them.
 func (r *settingsRestore) savedKeys(ctx context.Context) (saved []metadata.Key, err error) {
 	r.policies = map[string][]metadata.KeyPolicy{}
 	err = r.selection.Read(ctx, backup.Visitor{
-		Mark: func(m metadata.Mark) { r.marks.saved = append(r.marks.saved, m) },
+		Mark:   func(m metadata.Mark) { r.marks.saved = append(r.marks.saved, m) },
+		Policy: func(p *metadata.NamedPolicy) { r.shared.policies = append(r.shared.policies, *p) },
+		Group:  func(g *metadata.Group) { r.shared.groups = append(r.shared.groups, *g) },
 		Key: func(k *metadata.Key, policies []metadata.KeyPolicy) error {
 			saved, r.policies[k.Name] = append(saved, r.selection.openSecrets(*k)), policies
 			return nil
@@ -93,8 +100,8 @@ func areAmong(keys, saved []metadata.Key) bool {
 func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadata.Key, report bool) error {
 	same, err := r.hasSecretOf(ctx, present, saved)
 	rotated := present.Created.Equal(saved.Created)
-	isLacking := func(name string) bool { return !slices.Contains(present.Policies.Names, name) }
-	if same && !rotated && slices.ContainsFunc(saved.Policies.Names, isLacking) { // it was added by hand, and gets its rights back
+	lacking := slices.Concat(manage.With(saved.Policies.Names, nil, present.Policies.Names), manage.With(saved.Attached, nil, present.Attached), manage.With(saved.Groups, nil, present.Groups))
+	if same && !rotated && len(lacking) > 0 { // it was added by hand, and gets its rights back
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was added anew, and lacks policies that it has in the backup; --replace-key %[1]s restores them", saved.Name))
 	}
 	if same || err != nil {
@@ -130,6 +137,10 @@ func (r *settingsRestore) putKey(ctx context.Context, put metadata.PutKey, prese
 			r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is left out: its secret was encrypted with the encryption key %s, and cannot be decrypted", k.Name, a.Sealed.Key()))
 			return nil
 		}
+	}
+	if foreign := r.shared.foreignOf(k.Attached, k.Groups); foreign != "" && !k.Disabled {
+		put.Key.Disabled = true
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is restored disabled, because its %s gives other rights here than in the backup; if it may have those: weedd s3 key enable %[1]s", k.Name, foreign))
 	}
 	put.Policies = r.policies[k.Name]
 	put.Whole = k.IsNewerThanVersion4() || present.IsNewerThanVersion4() // otherwise it would needlessly rule out a downgrade

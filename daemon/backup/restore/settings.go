@@ -31,6 +31,7 @@ type settingsRestore struct {
 	unfinished []pendingRules
 	marks      marks
 	targets    targets
+	shared     shared
 
 	policies map[string][]metadata.KeyPolicy // of the backup, by the name of their key
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,7 +58,7 @@ func describeRequest(w *response, r *s3request.Request) audit.Line {
 		Bucket: r.Bucket, Object: cmp.Or(r.Key, w.calls.object), Upload: cmp.Or(w.calls.result.UploadID, r.Query.Get("uploadId")),
 		Version: cmp.Or(w.Header().Get("X-Amz-Version-Id"), r.Query.Get("versionId")), CopySource: copySource(r),
 		Session: r.Holder.Session, Issuer: r.Holder.Issuer, Subject: r.Holder.Subject,
-		Change: w.calls.change.event, Status: cmp.Or(w.status, http.StatusOK), Error: w.failure,
+		Change: strings.Join(slices.Compact(w.calls.asked), ". "), Status: cmp.Or(w.status, http.StatusOK), Error: w.failure,
 	}
 	if written := w.calls.result.Object; written != nil {
 		line.Version = string(written.Version)

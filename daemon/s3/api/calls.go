@@ -25,13 +25,9 @@ type callRecord struct {
 	object    string // which a form names in its body
 	deletions []metadata.Deletion
 	result    metadata.Result // of the last command
-	change    keyChange
-}
 
-// keyChange is what an admin key has asked for.
-type keyChange struct {
-	event string // as in metadata.Report
-	made  bool
+	// The events of the commands that an admin key has sent, and of those among them that have succeeded.
+	asked, made []string
 }
 
 type callRecordKey struct{}
@@ -99,7 +95,10 @@ func (c *callRecord) note(command metadata.Command, result metadata.Result, err 
 	}
 	if command.Caller.Manages {
 		report, _ := command.Report()
-		c.change = keyChange{event: report.Event, made: err == nil}
+		c.asked = append(c.asked, report.Event)
+		if err == nil {
+			c.made = append(c.made, report.Event)
+		}
 	}
 	c.result = result
 }

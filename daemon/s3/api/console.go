@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/access/sts"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/metadata"
@@ -44,7 +45,7 @@ func (g *Gateway) ServeSignIn(rw http.ResponseWriter, hr *http.Request) {
 		switch _, tooOld := errors.AsType[*cluster.UpgradeError](err); {
 		case err == nil:
 			answer = consoleSession{c.KeyName, isAdmin, c.AccessKey, c.Secret, c.Token, c.Expires.UnixMilli()}
-		case !tooOld && !errors.Is(err, volume.ErrWayBack):
+		case !tooOld && !volume.IsAny(err, volume.ErrWayBack, sts.ErrNoSession):
 			return err
 		}
 		web.WriteJSON(w, r.HTTP, http.StatusOK, answer)

@@ -56,8 +56,9 @@ type Options struct {
 	History      *web.TrafficHistory
 	Audit        *audit.Log // may be nil
 	Log          *slog.Logger
-	OnlyVersion4 bool // refuse signatures of version 2
-	LikeMinIO    bool // the buckets that clients create get that mark
+	Version      string // of this build
+	OnlyVersion4 bool   // refuse signatures of version 2
+	LikeMinIO    bool   // the buckets that clients create get that mark
 	Origins      buckets.StoreOrigins
 	// CheckKeys returns an error if this master lacks a key of encryption for the store. May be nil.
 	CheckKeys func(*metadata.Summary) error
@@ -82,6 +83,8 @@ type Gateway struct {
 
 	getObject s3request.Handler // for web sites
 	dataUsage route
+
+	minioAdmin *minioadmin.Service
 }
 
 // New returns a gateway. It has no goroutines of its own.
@@ -100,6 +103,8 @@ func New(o Options) *Gateway {
 
 		getObject: objects.New(store, o.Blobs, o.Pictures).Get,
 		dataUsage: route{operation: operation{name: "MinIODataUsage", handle: minioadmin.UsageHandler(store)}},
+
+		minioAdmin: minioadmin.NewService(store, o.Version),
 	}
 }
 

@@ -273,10 +273,13 @@ var refusalsOfIAM = []struct {
 	code  s3error.Code
 	words string
 }{
-	{"CreateGroup", s3error.InvalidAction, "no groups"},
-	{"PutGroupPolicy", s3error.InvalidAction, "no groups"},
-	{"CreatePolicy", s3error.InvalidAction, "aws_iam_user_policy"},
-	{"AttachUserPolicy", s3error.InvalidAction, "PutUserPolicy"},
+	{"SetDefaultPolicyVersion", s3error.InvalidAction, "CreatePolicyVersion"},
+	{"CreatePolicyVersion PolicyArn=arn:aws:iam::aws:policy/readonly PolicyDocument={}", s3error.ValidationError, "SetAsDefault"},
+	{"DeletePolicy PolicyArn=arn:aws:iam::aws:policy/AmazonS3FullAccess", s3error.ValidationError, "built in"},
+	{"CreatePolicy PolicyName=readonly PolicyDocument={}", s3error.EntityAlreadyExists, "exists"},
+	{"CreatePolicy PolicyName=p PolicyDocument={}", s3error.MalformedPolicyDocument, "Statement"},
+	{"AttachUserPolicy UserName=ann PolicyArn=arn:aws:iam::000000000000:policy/readonly", s3error.NoSuchEntity, "arn:aws:iam::aws:policy/readonly"},
+	{"PutUserPermissionsBoundary", s3error.InvalidAction, "AttachUserPolicy"},
 	{"CreateRole", s3error.InvalidAction, "weedd s3 key trust"},
 	{"CreateOpenIDConnectProvider", s3error.InvalidAction, "s3.issuers"},
 	{"CreateLoginProfile", s3error.InvalidAction, "aws_iam_access_key"},

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"net/http"
 
 	"weedd/daemon/s3/api/minioadmin"
@@ -14,7 +13,12 @@ func (g *Gateway) serveMinIOAdmin(w *response, r *s3request.Request, at address)
 		return g.serve(w, r, at)
 	}
 	w.operation = "MinIOAdmin"
-	return cmp.Or(g.admit(w, r.HTTP), at.minioCall.Refusal())
+	if err := g.admit(w, r.HTTP); err != nil {
+		return err
+	}
+	r.HTTP = r.HTTP.WithContext(&w.calls)
+	defer g.noteChanges(w, r, "mc admin")
+	return g.minioAdmin.Answer(w, r, at.minioCall)
 }
 
 func sendMinIOError(w *response, r *s3request.Request, err error) {

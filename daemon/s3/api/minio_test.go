@@ -148,16 +148,13 @@ func TestACallForMinIOsAdminsIsRefusedWithAdviceAndStoresNothing(t *testing.T) {
 	l.ann.send("PUT /minio", "").is(200)
 	before := l.metadata.commands.Load()
 	calls := map[string]string{
-		"GET /minio/admin/v3/info":                       "weedd status",
-		"PUT /minio/admin/v3/add-user?accessKey=bob":     "weedd s3 key add",
-		"PUT /minio/admin/v3/add-service-account":        "weedd s3 key access add",
-		"PUT /minio/admin/v4/import-iam":                 "weedd s3 import",
-		"PUT /minio/admin/v3/datausageinfo":              "weedd s3 bucket list",
-		"POST /minio/admin/v3/idp/builtin/policy/attach": "weedd s3 key policy put",
-		"POST /minio/admin/v3/idp/builtin/policy/detach": "weedd s3 key policy remove",
-		"POST /minio/admin/v3/heal/bucket/a/b/c/d":       "weedd s3 check",
-		"DELETE /minio/admin/v3/tier/WARM":               "weedd code",
-		"POST /minio/kms/v1/key/create?key-id=a":         "weedd s3 encryption",
+		"GET /minio/admin/v3/storageinfo":                 "weedd status",
+		"PUT /minio/admin/v4/import-iam":                  "weedd s3 import",
+		"PUT /minio/admin/v3/datausageinfo":               "weedd s3 bucket list",
+		"GET /minio/admin/v3/idp/builtin/policy-entities": "weedd s3 policy list",
+		"POST /minio/admin/v3/heal/bucket/a/b/c/d":        "weedd s3 check",
+		"DELETE /minio/admin/v3/tier/WARM":                "weedd code",
+		"POST /minio/kms/v1/key/create?key-id=a":          "weedd s3 encryption",
 	}
 	for _, call := range slices.Sorted(maps.Keys(calls)) {
 		for _, c := range []client{l.ann, l.anonymous} {

@@ -33,18 +33,25 @@ func (g *Gateway) serveQuery(w *response, r *s3request.Request, _ address) error
 	return g.sts.Answer(w, r, call)
 }
 
-// serveIAM answers a request to IAM. A change also becomes an event of the cluster, as it does at the routes for admins.
+// serveIAM answers a request to IAM.
 func (g *Gateway) serveIAM(w *response, r *s3request.Request, call *queryapi.Call) error {
 	if err := iam.CheckAction(call.Action); err != nil {
 		return err
 	}
 	w.operation = call.Action
-	err := iam.Answer(w, r, g.metadata, call)
-	if change := w.calls.change; change.made && g.opts.Note != nil {
-		address, _, _ := net.SplitHostPort(r.HTTP.RemoteAddr)
-		g.opts.Note(cluster.WithRequester(r.Context(), address), fmt.Sprintf("%s (through IAM, with admin key %q)", change.event, r.CallerName))
+	defer g.noteChanges(w, r, "IAM")
+	return iam.Answer(w, r, g.metadata, call)
+}
+
+// noteChanges makes an event of the cluster of each change that an admin key has made, as the routes for admins do.
+func (g *Gateway) noteChanges(w *response, r *s3request.Request, api string) {
+	if g.opts.Note == nil {
+		return
 	}
-	return err
+	address, _, _ := net.SplitHostPort(r.HTTP.RemoteAddr)
+	for _, event := range w.calls.made {
+		g.opts.Note(cluster.WithRequester(r.Context(), address), fmt.Sprintf("%s (through %s, with admin key %q)", event, api, r.CallerName))
+	}
 }
 
 func sendQueryError(w *response, r *s3request.Request, err error) {

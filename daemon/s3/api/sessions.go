@@ -39,6 +39,7 @@ func (c claimant) accessKey() string {
 }
 
 // prove makes the claimant the caller of r, if the request is signed by key or by a session that key has made.
+// It refuses an access key that has expired, and with it its sessions and its presigned URLs (rule N26).
 func (c claimant) prove(r *s3request.Request, key *metadata.Key) (err error) {
 	secret := key.Secret
 	if c.token != nil {
@@ -47,6 +48,9 @@ func (c claimant) prove(r *s3request.Request, key *metadata.Key) (err error) {
 		}
 	}
 	if err := c.claim.Verify(secret); err != nil {
+		return err
+	}
+	if err := key.Terms.CheckTime(r.Now()); err != nil {
 		return err
 	}
 	r.Caller.AccessKey, r.Caller.Serial, r.CallerName = key.AccessKey, key.Serial, key.Name

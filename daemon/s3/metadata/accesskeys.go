@@ -26,6 +26,7 @@ type AccessKey struct {
 	Serial   uint64      // as Key.Serial; Apply draws it
 	Inactive bool        // its requests are refused
 	Created  time.Time   // in a command, zero stands for the present time
+	Terms    Terms       // a key's first access key has none
 }
 
 // NewAccessKey draws an id and a secret, as long as Amazon's. They need no quotes in a shell, a URL or a file of settings.
@@ -108,7 +109,8 @@ func (r *reader) keyByAccessKey(id string) (_ Key, _ AccessKey, found bool) {
 func (r *reader) signer(id string) (Key, bool) {
 	key, a, found := r.keyByAccessKey(id)
 	key.Hidden = key.Hidden && key.AccessKey == id
-	key.Further = nil
+	key.Further, key.Terms = nil, a.Terms
+	key.Admin = key.Admin && a.Terms.IsZero()
 	return key.WithFirst(a), found
 }
 
@@ -144,7 +146,8 @@ func addAccessKey(w *writer, c *AddAccessKey, request RequestID) error {
 func newAccessKeyOf(w *writer, key Key, a AccessKey, request RequestID) (AccessKey, error) {
 	a.Serial, a.Created = newSerial(request), w.state.timeOr(a.Created)
 	alone := key.WithFirst(a)
-	return a, cmp.Or(CheckAccessKey(alone), w.state.checkSecretSealed(alone))
+	_, err := a.Terms.parse(max(w.policyVersion, SharedVersion))
+	return a, cmp.Or(CheckAccessKey(alone), w.state.checkSecretSealed(alone), err)
 }
 
 // restoredAccessKeys returns the further access keys of a key from a backup, as they are stored.

@@ -14,6 +14,8 @@ import (
 func (c Caller) checkManages(key Key) error {
 	switch {
 	case !c.Manages:
+	case !key.Terms.IsZero():
+		return ErrTermsNoAdmin()
 	case !key.Admin:
 		return s3error.New(s3error.AccessDenied, "Access denied: key %q is no admin key. An admin can add one with weedd s3 key add NAME --admin.", key.Name)
 	case c.Session != nil && !c.Session.Admin:
@@ -42,7 +44,8 @@ func executeForAdminKey(w *writer, c *Command, kind commandKind) (Result, error)
 // isForAdminKeys reports whether q may be asked with Caller.Manages.
 func (q *Query) isForAdminKeys() bool {
 	return q.ListKeys != nil || q.GetKey != nil || q.LastUse != nil || q.Secret != nil || q.Explain != nil ||
-		q.ListBuckets != nil || orZero(q.GetBucket) == policy.GetBucketACL || q.Summary != nil || q.Targets != nil
+		q.ListBuckets != nil || orZero(q.GetBucket) == policy.GetBucketACL || q.Summary != nil || q.Targets != nil ||
+		q.NamedPolicies != nil || q.Groups != nil
 }
 
 func needsToken() error {
@@ -62,6 +65,11 @@ func checkAdminKeyChange(by *Caller, old, key Key) error {
 		return s3error.New(s3error.AccessDenied, "Access denied: a session cannot give an admin key a secret, or let one work again. Use the admin token, or sign with an admin key itself.")
 	}
 	return nil
+}
+
+// ErrTermsNoAdmin refuses an access key that has terms. It could otherwise give itself one without.
+func ErrTermsNoAdmin() error {
+	return s3error.New(s3error.AccessDenied, "Access denied: a service account, or an access key with an end or a policy, is never an admin.")
 }
 
 // ErrNoPromotion refuses to make an existing key an admin key.

@@ -123,6 +123,7 @@ func executeInBucket(w *writer, c *Command, kind commandKind) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	a.now = w.state.Now
 	if err := cmp.Or(a.authorizeCommand(c), a.checkAdminInReplica(c), checkImporting(a.bucket, c)); err != nil {
 		return Result{}, err
 	}

@@ -88,6 +88,10 @@ func answerInStore(r *reader, who rights.Principal, q *Query) (Answer, error) {
 		return Answer{Content: content}, err
 	case q.GetKey != nil:
 		return getKey(r, *q.GetKey)
+	case q.NamedPolicies != nil:
+		return selectPolicies(r, *q.NamedPolicies)
+	case q.Groups != nil:
+		return selectGroups(r, *q.Groups)
 	case q.LastUse != nil:
 		return lastUses(r, *q.LastUse), nil
 	case q.Targets != nil:

@@ -14,11 +14,14 @@ func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error
 	if !who.Admin && !who.HasKey() {
 		return a, s3error.New(s3error.AccessDenied, "Access denied: a request to list buckets must be signed.")
 	}
-	if err := rights.NewAccessOutside(who, "", true).Require(rights.Attempt{Action: policy.ListAllMyBuckets}); err != nil {
+	onlyNamed := who.ListsOnlyNamed()
+	if err := rights.NewAccessOutside(who, "", true).Require(rights.Attempt{Action: policy.ListAllMyBuckets}); err != nil && !onlyNamed {
 		return a, err
 	}
 	a.MayNotCreate = q.WithFolders && who.MayCreateNone()
-	seesAll := who.Admin || who.AllBuckets != rights.None || who.IsAllowedByKey(policy.ListAllMyBuckets, "")
+	ofKey := who
+	ofKey.Session = nil
+	seesAll := who.Admin || who.AllBuckets != rights.None || ofKey.IsAllowedByKey(policy.ListAllMyBuckets, "")
 	table, filters := []byte{bucketTable}, !seesAll
 	if filters && who.Policies == nil && !addsNamed { // it sees only the buckets on which it has a right, so those rows suffice
 		table, filters = rightKey(who.Name, ""), false
@@ -27,7 +30,7 @@ func listBuckets(r *reader, who rights.Principal, q *Query) (a Answer, err error
 	for row := range r.between([]byte(max(first, string(table)+p.After+"\x00")), prefixEnd([]byte(first))) {
 		name := string(row[len(table):])
 		isSeen := !filters || who.IsShown(name) || r.has(rightKey(who.Name, name))
-		if !isSeen && !(addsNamed && r.has(principalKey(who.Name, name))) {
+		if !isSeen && !(addsNamed && r.has(principalKey(who.Name, name))) || onlyNamed && !who.Session.Shows(name) {
 			continue
 		}
 		in := accessTo(r, who, &bucket{name, need[bucketRow](r, textKey(bucketTable, name))})

@@ -101,6 +101,10 @@ type Command struct {
 	// PolicyVersion is the protocol version whose actions the policies in this command may name, if that is above
 	// basePolicyVersion. Store.Do sets it to NeededPolicyVersion.
 	PolicyVersion uint8
+
+	// Admins and admin keys send these.
+	ChangePolicy *ChangePolicy
+	ChangeGroup  *ChangeGroup
 }
 
 // commandKind is all that follows from the operation of a command.
@@ -219,6 +223,14 @@ var commandKinds = map[string]commandKind{
 		},
 	},
 
+	// Named policies and groups.
+	"ChangePolicy": {since: SharedVersion, managed: true, report: reportChangePolicy, inStore: func(w *writer, c *Command) (Result, error) {
+		return changePolicy(w, c.ChangePolicy)
+	}},
+	"ChangeGroup": {since: SharedVersion, managed: true, report: reportChangeGroup, inStore: func(w *writer, c *Command) (Result, error) {
+		return changeGroup(w, c.ChangeGroup)
+	}},
+
 	// What the configuration declares.
 	"DeclareKey":    {since: 4, inStore: func(w *writer, c *Command) (Result, error) { return declareKey(w, c) }},
 	"DeclareBucket": {since: 4, inStore: func(w *writer, c *Command) (Result, error) { return declareBucket(w, w.who, c.DeclareBucket) }},
@@ -290,7 +302,7 @@ type Result struct {
 	Deleted  []Deleted    // of DeleteObjects, if the bucket has or had versioning
 	Expired  []Expired    // of Expire
 	Aborts   *s3rules.Due // of CreateUpload, if a lifecycle rule will abort it
-	Declared string       // of DeclareKey and DeclareBucket: the name of what they have made or changed, if anything
+	Declared string       // of a declaration: the name of what it has made or changed, if anything
 
 	DroppedEvents int       // of DropEvents
 	DroppedUntil  Sequencer // likewise; "" once it has seen the whole backlog

@@ -29,7 +29,7 @@ func completeUpload(w *writer, a *access, c *CompleteUpload) (Result, error) {
 	o := objectOfParts(objectHead{Modified: w.state.Now, Owner: u.Owner}, u, chosen)
 	o.Meta.Lock = b.Lock.withDefault(o.Meta.Lock, w.state.Now)
 	versions := w.stack(b, key) // of this key
-	err = cmp.Or(a.requireCompletion(key, &u.Meta), a.requireConditionOn(key, c.Condition, versions.latest), checkPartSizes(chosen), checkSize(c.Size, o.Size))
+	err = cmp.Or(a.requireCompletion(key, &u.Meta, writeIf(c.Condition, u.Condition)), a.requireConditionOn(key, c.Condition, versions.latest), checkPartSizes(chosen), checkSize(c.Size, o.Size))
 	if err != nil {
 		return Result{}, err
 	}

@@ -32,6 +32,30 @@ func BucketMark(name string) Mark { return Mark(bucketMarkPrefix + name) }
 // Bucket returns the name that BucketMark was given, if m is such a mark.
 func (m Mark) Bucket() (name string, ok bool) { return strings.CutPrefix(string(m), bucketMarkPrefix) }
 
+// PolicyMark says that a named policy was declared.
+func PolicyMark(name string) Mark { return Mark(policyPrefix + name) }
+
+// GroupMark says that a group was declared.
+func GroupMark(name string) Mark { return Mark(groupPrefix + name) }
+
+// isDeclaredAlready reports whether the declaration of a named policy or a group has nothing to add. If what it
+// declares exists, it only gets its mark.
+func (w *writer) isDeclaredAlready(m Mark, exists bool) bool {
+	if exists {
+		put(w, markKey(m), true)
+	}
+	return w.has(markKey(m))
+}
+
+// declared returns the result of a command that has stored something, and marks it if it is a declaration.
+func (w *writer) declared(isDeclaration bool, m Mark, name string) Result {
+	if !isDeclaration {
+		return Result{}
+	}
+	put(w, markKey(m), true)
+	return Result{Declared: name}
+}
+
 // RestoreMark says that the keys of another store were restored into this one.
 func RestoreMark(store string) Mark { return Mark("restore:" + store) }
 
@@ -110,9 +134,10 @@ func addDeclaredKey(w *writer, key Key, access DeclaredAccess, request RequestID
 	return nil
 }
 
-// WithDeclared returns k with a in the place of its further access key of that id, or else of its first.
+// WithDeclared returns k with a in the place of its further access key of that id, whose terms stay, or else of its first.
 func (k Key) WithDeclared(a AccessKey) Key {
-	if slices.ContainsFunc(k.Further, hasID(a.ID)) {
+	if i := slices.IndexFunc(k.Further, hasID(a.ID)); i >= 0 {
+		a.Terms = k.Further[i].Terms
 		return k.withChanged(a)
 	}
 	k.Hidden = false

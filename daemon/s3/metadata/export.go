@@ -16,9 +16,12 @@ type Item struct {
 	Target *Target // with its secret, and without its feed
 
 	Policies []KeyPolicy // of Key
+
+	NamedPolicy *NamedPolicy // without its holders
+	Group       *Group       // without its members
 }
 
-// Export passes all marks, keys and targets to visit, and then each bucket followed by its objects, all in the
+// Export passes all marks, named policies, groups, keys and targets to visit, and then each bucket followed by its objects, all in the
 // order of their names. The versions of a key come newest first. It leaves out open uploads, and holds
 // one item at a time. It ends at the first error, and passes no item that a failed read has touched.
 func Export(table Reader, visit func(Item) error) error {
@@ -40,6 +43,16 @@ func items(r *reader) iter.Seq[Item] {
 	return func(yield func(Item) bool) {
 		for row := range r.under(markTable) {
 			if !yield(Item{Mark: new(Mark(row[1:]))}) {
+				return
+			}
+		}
+		for row, value := range r.under(namedPolicyTable) {
+			if !yield(Item{NamedPolicy: new(decode[NamedPolicy](r, row, value))}) {
+				return
+			}
+		}
+		for row, value := range r.under(groupTable) {
+			if !yield(Item{Group: new(r.withOwnPolicies(decode[Group](r, row, value)))}) {
 				return
 			}
 		}

@@ -74,6 +74,10 @@ var laterFeatures = append(laterSettings(), []feature{
 	{"CreateBucket.NamedOriginsOnly", 6, func(c *Command) bool { return orZero(c.CreateBucket).NamedOriginsOnly }},
 	{"DeclareBucket.LikeMinIO", 6, func(c *Command) bool { return orZero(c.DeclareBucket).LikeMinIO }},
 	{"CreateUpload.Condition", 6, func(c *Command) bool { return c.CreateUpload != nil && c.CreateUpload.Condition != Condition{} }},
+	{"Key.Attached", SharedVersion, hasKey(func(k *Key) bool { return len(k.Attached) > 0 })},
+	{"Key.Groups", SharedVersion, hasKey(func(k *Key) bool { return len(k.Groups) > 0 })},
+	{"Key.Terms", SharedVersion, hasKey(func(k *Key) bool { return !k.Terms.IsZero() })},
+	{"AccessKey.Terms", SharedVersion, hasTerms},
 	{"Import.Record", 6, func(c *Command) bool {
 		return c.Import != nil && (c.Import.Record != "" || c.Import.Step == SaveImportRecord)
 	}},
@@ -99,6 +103,13 @@ func hasKey(is func(*Key) bool) func(*Command) bool {
 	return func(c *Command) bool {
 		return c.PutKey != nil && (is(&c.PutKey.Key) || isSuch(c.PutKey.Was)) || isSuch(c.DeclareKey) || isSuch(c.ResealSecret)
 	}
+}
+
+// hasTerms reports whether c carries an access key that has terms.
+func hasTerms(c *Command) bool {
+	has := func(a AccessKey) bool { return !a.Terms.IsZero() }
+	return has(orZero(c.AddAccessKey).AccessKey) || has(orZero(c.DeleteAccessKey).Hidden) ||
+		hasKey(func(k *Key) bool { return slices.ContainsFunc(k.Further, has) })(c)
 }
 
 func requeues(is func(Change) bool) func(*Command) bool {

@@ -116,7 +116,7 @@ func TestEveryLaterFieldOfACommandIsBehindTheGate(t *testing.T) {
 		case c.Version() != later[i].version || c.Version() <= FirstVersion || c.Version() > cluster.ProtocolVersion:
 			t.Errorf("%s is listed as of version %d, but a command with it is taken for one of version %d: %+v", field, later[i].version, c.Version(), c)
 		}
-		return c.Version() == 4 || field == "Command.Import" // its type may have grown since
+		return c.Version() == 4 || slices.Contains([]string{"Command.Import", "Command.AddAccessKey", "AddAccessKey.AccessKey"}, field) // its type may have grown since
 	})
 	for _, f := range unseen {
 		t.Errorf("laterFeatures lists %s, which no command has", f.field)

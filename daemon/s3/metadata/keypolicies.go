@@ -50,6 +50,11 @@ type keyPolicies struct {
 // CheckKeyPolicies refuses policies that no key can have together.
 func CheckKeyPolicies(documents []KeyPolicy) error {
 	_, err := parseKeyPolicies(policy.Newest, documents)
+	return withSyntaxError(err, documents...)
+}
+
+// withSyntaxError replaces the refusal of documents by one that names the line, if one of them is no valid JSON.
+func withSyntaxError(err error, documents ...KeyPolicy) error {
 	if s3error.CodeOf(err) != s3error.MalformedPolicy {
 		return err
 	}
@@ -83,7 +88,7 @@ func StoredKeyPolicies(table Reader) iter.Seq2[string, []KeyPolicy] {
 	return func(yield func(string, []KeyPolicy) bool) {
 		r := &reader{table: table}
 		for row, value := range r.under(keyPolicyTextTable) {
-			if !yield(string(row[1:]), decode[[]KeyPolicy](r, row, value)) {
+			if isOfKey := !bytes.HasPrefix(row[1:], []byte(groupPrefix)); isOfKey && !yield(string(row[1:]), decode[[]KeyPolicy](r, row, value)) {
 				return
 			}
 		}
@@ -152,7 +157,7 @@ func setKeyPolicies(w *writer, key Key, documents []KeyPolicy) error {
 	stored := Command{PutKey: &PutKey{Policies: w.policiesOf(key)}}
 	p, err := parseKeyPolicies(max(w.policyVersion, stored.NeededPolicyVersion()), documents)
 	key.Policies = p.brief
-	if err := cmp.Or(err, checkOneIssuer(key)); err != nil {
+	if err := cmp.Or(err, checkOneIssuer(key), checkShared(w.reader, key)); err != nil {
 		return err
 	}
 	p.store(w, key.Name)
@@ -182,14 +187,19 @@ func (r *reader) policiesBut(key Key, name string) []KeyPolicy {
 	return slices.DeleteFunc(r.policiesOf(key), func(p KeyPolicy) bool { return p.Name == name })
 }
 
-// boundPolicies returns the policies of a key as they apply to a holder with these claims, or nil if it has none.
+// boundPolicies returns the policies of a key and of its groups as they apply to a holder with these claims, or nil if
+// it has none.
 func (r *reader) boundPolicies(key Key, claims []Pair) *policy.OfKey {
-	if len(key.Policies.Names) == 0 {
+	if len(key.Policies.Names) == 0 && !key.sharesPolicies() {
 		return nil
 	}
-	parsed := need[policy.OfKey](r, textKey(keyPolicyTable, key.Name))
-	parsed.Bind(policy.Variables{Username: key.Name, Claims: claims})
-	return &parsed
+	var all policy.OfKey
+	if len(key.Policies.Names) > 0 {
+		all = need[policy.OfKey](r, textKey(keyPolicyTable, key.Name))
+	}
+	r.joinShared(&all, key)
+	all.Bind(policy.Variables{Username: key.Name, Claims: claims})
+	return &all
 }
 
 // SessionClaims returns Session.Claims for a token: those that the policies of k name, if a variable may stand
@@ -203,15 +213,21 @@ func (k *Key) SessionClaims(text func(claim string) string) (claims []Pair) {
 	return claims
 }
 
-// policiesOfKey checks that the parsed policies of a key agree with their texts, and with the key's row.
+// policiesOfKey checks that the policies of a key agree with its row, and that its named policies and groups exist.
 func (v *verifier) policiesOfKey(key Key) {
-	if len(key.Policies.Names) == 0 {
-		return
+	if len(key.Policies.Names) > 0 {
+		brief := v.ownPolicies(key.Name)
+		v.expect(slices.Equal(brief.Names, key.Policies.Names) && slices.Equal(brief.Claims, key.Policies.Claims), "the rows of the policies of key %q disagree", key.Name)
 	}
-	stored, _ := v.value(v.reach(textKey(keyPolicyTable, key.Name)))
+	v.expect(checkShared(v.reader, key) == nil, "key %q has a named policy or a group that it cannot have", key.Name)
+	v.links(key.links())
+}
+
+// ownPolicies checks that the parsed policies of a key or a group agree with their texts.
+func (v *verifier) ownPolicies(holder string) PolicyBrief {
+	stored, _ := v.value(v.reach(textKey(keyPolicyTable, holder)))
 	stored = bytes.Clone(stored)
-	p, err := parseKeyPolicies(policy.Newest, need[[]KeyPolicy](v.reader, v.reach(textKey(keyPolicyTextTable, key.Name))))
-	agree := err == nil && bytes.Equal(positional.Append(nil, p.parsed), stored) &&
-		slices.Equal(p.brief.Names, key.Policies.Names) && slices.Equal(p.brief.Claims, key.Policies.Claims)
-	v.expect(agree, "the rows of the policies of key %q disagree", key.Name)
+	p, err := parseKeyPolicies(policy.Newest, need[[]KeyPolicy](v.reader, v.reach(textKey(keyPolicyTextTable, holder))))
+	v.expect(err == nil && bytes.Equal(positional.Append(nil, p.parsed), stored), "the rows of the policies of %s disagree", describeHolder(holder))
+	return p.brief
 }

@@ -22,6 +22,7 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 		return s3error.New(s3error.PreconditionFailed, "The key %q has changed meanwhile.", c.Key.Name)
 	}
 	key := c.Key
+	key.Terms = Terms{}
 	key.AccessKey = cmp.Or(key.AccessKey, old.AccessKey)
 	if !key.hasSecret() {
 		key.Secret, key.Sealed = old.Secret, old.Sealed
@@ -79,7 +80,7 @@ func putKey(w *writer, c *PutKey, request RequestID, revised bool) error {
 
 // replaceKey checks what must hold of each change of a key, and stores the key. old is zero for a new one.
 func replaceKey(w *writer, old, key Key) error {
-	if err := cmp.Or(checkAdminKeyChange(w.caller, old, key), checkAccessKeysOf(w.reader, key)); err != nil {
+	if err := cmp.Or(checkAdminKeyChange(w.caller, old, key), checkAccessKeysOf(w.reader, key), checkShared(w.reader, key)); err != nil {
 		return err
 	}
 	storeKey(w, old, key)
@@ -107,13 +108,16 @@ func storeKey(w *writer, old, key Key) {
 		w.state.KeysInUse.countSecrets(key, 1)
 	}
 	carryUses(w, old, key)
+	carryTerms(w, old, key)
+	relink(w, old.links(), key.links())
 }
 
-// HasSettingsOf reports whether two keys have the same rights, limits, trust rules, path and tags, and are both enabled or not.
+// HasSettingsOf reports whether two keys have the same rights, limits, trust rules, named policies, groups, path and tags, and are both enabled or not.
 func (k *Key) HasSettingsOf(other *Key) bool {
 	return k.MayCreate == other.MayCreate && k.RequestLimit == other.RequestLimit && k.BucketLimit == other.BucketLimit &&
 		k.AllBuckets == other.AllBuckets && k.Disabled == other.Disabled && slices.EqualFunc(k.Trust, other.Trust, TrustRule.Equal) &&
-		k.Admin == other.Admin && k.OwnerlessBuckets == other.OwnerlessBuckets && k.Path == other.Path && slices.Equal(k.Tags, other.Tags)
+		k.Admin == other.Admin && k.OwnerlessBuckets == other.OwnerlessBuckets && k.Path == other.Path && slices.Equal(k.Tags, other.Tags) &&
+		slices.Equal(k.Attached, other.Attached) && slices.Equal(k.Groups, other.Groups)
 }
 
 // maxRequestLimit is the highest Key.RequestLimit. No cluster serves more.
@@ -121,6 +125,20 @@ const maxRequestLimit = 1_000_000
 
 // IsNewerThanVersion4 reports whether k has anything that releases before 0.5.0 do not know.
 func (k *Key) IsNewerThanVersion4() bool { return (&Command{PutKey: &PutKey{Key: *k}}).Version() > 4 }
+
+// IsNewerThanVersion5 reports whether a backup's item has rights that releases before 0.6.0 would drop or refuse.
+func (item Item) IsNewerThanVersion5() bool {
+	c := Command{UpdateBucket: &UpdateBucket{}}
+	switch {
+	case item.Key != nil:
+		c = Command{PutKey: &PutKey{Key: *item.Key, Policies: item.Policies}}
+	case item.Bucket != nil:
+		c.Bucket.Name, c.UpdateBucket.Policy = item.Bucket.Name, &item.Bucket.Policy
+	default:
+		return item.NamedPolicy != nil || item.Group != nil
+	}
+	return max(c.Version(), c.NeededPolicyVersion()) >= SharedVersion
+}
 
 // ImportDigestTag is the tag by which an import knows that nobody has edited its key. It does not cover the secret, so
 // whoever replaces that removes the tag.

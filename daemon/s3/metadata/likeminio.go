@@ -84,7 +84,7 @@ func checkNoSlashedDenial(r *reader, b *bucket) error {
 	}
 	for row, value := range r.under(keyPolicyTable) {
 		ofKey := decode[policy.OfKey](r, row, value)
-		if err := check(&ofKey.Policy, "a policy of key "+string(row[1:])); err != nil {
+		if err := check(&ofKey.Policy, "a policy of "+strings.ReplaceAll(describeHolder(string(row[1:])), `"`, "")); err != nil {
 			return err
 		}
 	}

@@ -83,6 +83,10 @@ type Key struct {
 	Further  []AccessKey // PutKey keeps the stored ones, unless it is Whole or Alone
 
 	OwnerlessBuckets bool // the buckets that it creates get no owner, so creating one gives it no right there
+
+	Attached, Groups []string // the names of its named policies and of its groups, sorted
+
+	Terms Terms // only in the answer to Query.Secret: those of that access key
 }
 
 // Caller is who sends a command or a query. The zero value is anonymous. The leader refuses a

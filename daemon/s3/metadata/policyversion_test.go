@@ -23,10 +23,10 @@ func addLaterAction(t *testing.T) {
 }
 
 func keyPolicyWith(name, action string) metadata.KeyPolicy {
-	return metadata.KeyPolicy{Name: name, Text: fmt.Sprintf(`{"Statement": {"Effect": "Allow", "Action": %q, "Resource": "*"}}`, action)}
+	return metadata.KeyPolicy{Name: name, Text: fmt.Sprintf(`{"Statement": {"Effect": "Deny", "Action": %q, "Resource": "*"}}`, action)}
 }
 
-// commandsWithPolicy returns a command for each place at which one can carry a policy. The policy allows the action.
+// commandsWithPolicy returns a command for each place at which one can carry a policy. The policy names the action.
 func (l *lab) commandsWithPolicy(action string) map[string]metadata.Command {
 	ofBucket := fmt.Sprintf(`{"Statement": {"Effect": "Allow", "Principal": "*", "Action": %q, "Resource": "*"}}`, action)
 	ofKey := []metadata.KeyPolicy{keyPolicyWith("p", action)}
@@ -35,7 +35,15 @@ func (l *lab) commandsWithPolicy(action string) map[string]metadata.Command {
 	imported := metadata.BucketRef{Name: "imported"}
 	imported.ID = l.must(metadata.Command{Caller: admin, Bucket: imported, CreateBucket: &metadata.CreateBucket{Import: metadata.ImportMark{Source: source}}}).Bucket
 	settings := metadata.UpdateBucket{Policy: &ofBucket}
+	narrowed := metadata.AccessKey{ID: "AKnarrow", Secret: "secret", Terms: metadata.Terms{Policy: ofKey[0].Text}}
+	withFurther := key
+	withFurther.Further = []metadata.AccessKey{narrowed}
 	return map[string]metadata.Command{
+		"ChangePolicy.Policy":                 {ChangePolicy: &metadata.ChangePolicy{Policy: metadata.NamedPolicy{Name: "p", Text: ofKey[0].Text}}},
+		"ChangeGroup.Group.Policies":          {ChangeGroup: &metadata.ChangeGroup{Group: metadata.Group{Name: "g", Policies: ofKey}}},
+		"AddAccessKey.AccessKey.Terms.Policy": {AddAccessKey: &metadata.AddAccessKey{Key: "owner", AccessKey: narrowed}},
+		"PutKey.Key.Further.Terms.Policy":     {PutKey: &metadata.PutKey{Key: withFurther, Whole: true}},
+
 		"UpdateBucket.Policy":     {Bucket: photos, UpdateBucket: &settings},
 		"Import.Settings.Policy":  {Bucket: imported, Import: &metadata.Import{Source: source, Step: metadata.ImportSettings, Settings: settings}},
 		"DeclareBucket.Policy":    {DeclareBucket: &metadata.DeclareBucket{Name: "declared", Policy: ofBucket}},
@@ -81,10 +89,18 @@ func TestALaterBuildRefusesWhatAnOlderOneRefusedInTheSameWords(t *testing.T) {
 	}
 	addLaterAction(t)
 	for place, c := range commands {
-		if now := l.refusalOf(c); now != before[place] || !strings.Contains(now, "does not evaluate the action") {
+		if now := l.refusalOf(c); now != before[place] || !strings.Contains(now, `the action "s3:GetBucketFuture"`) {
 			t.Errorf("%s: the older build says %s, and the later one %s", place, before[place], now)
 		}
 	}
+}
+
+// An allowance may name any action, so its stored form must not depend on those that a build has.
+func TestAnAllowanceOfALaterActionStaysAsItWasStored(t *testing.T) {
+	l := newLab(t)
+	l.must(namedPolicy("p", 0, "Allow GetBucketFuture *"))
+	addLaterAction(t)
+	l.verify()
 }
 
 func TestAKeyWithALaterActionTakesAndLosesOtherPolicies(t *testing.T) {
@@ -132,8 +148,12 @@ func policyFields(t reflect.Type, path string) (found []string) {
 func TestEveryPolicyInACommandIsGated(t *testing.T) {
 	gated := newLab(t).commandsWithPolicy("s3:GetObject")
 	notDocuments := []string{"Caller.Session.Policy", "DeleteKeyPolicy.Policy"}
+	neverStored := []string{
+		"PutKey.Key.Terms.Policy", "PutKey.Was.Terms.Policy", "PutKey.Was.Further.Terms.Policy", "DeclareKey.Terms.Policy", "DeclareKey.Further.Terms.Policy",
+		"ResealSecret.Terms.Policy", "ResealSecret.Further.Terms.Policy", "DeleteAccessKey.Hidden.Terms.Policy",
+	}
 	for _, path := range policyFields(reflect.TypeFor[metadata.Command](), "") {
-		if _, isGated := gated[path]; !isGated && !slices.Contains(notDocuments, path) {
+		if _, isGated := gated[path]; !isGated && !slices.Contains(slices.Concat(notDocuments, neverStored), path) {
 			t.Errorf("Command.%s needs a case in Command.checkPolicies, and a row in commandsWithPolicy", path)
 		}
 	}

@@ -80,6 +80,8 @@ type Query struct {
 
 	// CheckMarking is for admins. It is refused if the bucket should not be marked as like MinIO.
 	CheckMarking *struct{}
+
+	NamedPolicies, Groups *Selection // for admins
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -127,6 +129,9 @@ type Answer struct {
 	MayNotCreate bool // of ListBuckets with WithFolders: neither its key nor a policy of that lets the caller create any bucket
 
 	ImportRecord string // of GetBucket with WithMetadata
+
+	NamedPolicies []NamedPolicy // of NamedPolicies
+	Groups        []Group       // of Groups
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.

@@ -158,6 +158,9 @@ func reportPutKey(command *Command) Report {
 	for _, rule := range c.Key.Trust {
 		what += "; it trusts " + rule.String()
 	}
+	if was := orZero(c.Was); c.Key.sharesPolicies() || was.sharesPolicies() {
+		what += fmt.Sprintf("; it has the named policies %q and the groups %q", c.Key.Attached, c.Key.Groups)
+	}
 	if c.Key.Admin {
 		what += "; it is an admin key"
 	}
@@ -168,7 +171,41 @@ func reportPutKey(command *Command) Report {
 }
 
 func reportAddAccessKey(c *Command) Report {
-	return event("S3 key %q got a further access key", c.AddAccessKey.Key)
+	report, terms := event("S3 key %q got a further access key", c.AddAccessKey.Key), c.AddAccessKey.AccessKey.Terms
+	if !terms.Expires.IsZero() {
+		report.Event += "; it expires at " + terms.Expires.UTC().Format(time.RFC3339)
+	}
+	if terms.Policy != "" {
+		report.Event += "; a policy narrows it"
+	}
+	return report
+}
+
+func reportChangePolicy(command *Command) Report {
+	c := command.ChangePolicy
+	return event("S3 policy %q %s", c.Policy.Name, describeChange(c.Policy.Revision, c.Remove))
+}
+
+func reportChangeGroup(command *Command) Report {
+	g := command.ChangeGroup.Group
+	report := event("S3 group %q %s", g.Name, describeChange(g.Revision, command.ChangeGroup.Remove))
+	if !command.ChangeGroup.Remove {
+		report.Event += fmt.Sprintf("; it has the named policies %q, and %d of its own", g.Attached, len(g.Policies))
+	}
+	if g.Disabled {
+		report.Event += "; it is disabled"
+	}
+	return report
+}
+
+func describeChange(revision uint64, remove bool) string {
+	switch {
+	case remove:
+		return "was removed"
+	case revision == 0:
+		return "was added"
+	}
+	return "was changed"
 }
 
 func reportSetAccessKey(c *Command) Report {

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -78,6 +79,16 @@ func (c *Command) checkPolicies(version uint8) (err error) {
 		_, err = policy.ParseAs(version, c.DeclareBucket.Name, c.DeclareBucket.Policy)
 	case c.PutKey != nil:
 		_, err = parseKeyPolicies(version, c.PutKey.Policies)
+		for _, a := range c.PutKey.Key.Further {
+			_, refusal := a.Terms.parse(version)
+			err = cmp.Or(err, refusal)
+		}
+	case c.AddAccessKey != nil:
+		_, err = c.AddAccessKey.AccessKey.Terms.parse(version)
+	case c.ChangePolicy != nil:
+		_, err = parseNamedPolicy(version, &c.ChangePolicy.Policy)
+	case c.ChangeGroup != nil:
+		_, err = parseGroup(version, &c.ChangeGroup.Group)
 	case c.PutKeyPolicy != nil:
 		_, err = parseKeyPolicies(version, []KeyPolicy{c.PutKeyPolicy.Policy})
 	case c.DeclareKey != nil:

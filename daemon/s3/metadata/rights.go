@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"time"
+
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3error"
@@ -32,6 +34,9 @@ func identify(r *reader, c Caller) (rights.Principal, error) {
 		if err := c.Session.check(key); err != nil {
 			return rights.Principal{}, err
 		}
+		if who.ByAccessKey {
+			return rights.Principal{}, s3error.New(s3error.AccessDenied, "Access denied: an access key with a policy of its own cannot begin a session.")
+		}
 		who.Session = c.Session.Policy
 	}
 	return who, c.checkManages(key)
@@ -41,14 +46,15 @@ func identify(r *reader, c Caller) (rights.Principal, error) {
 func (c Caller) withKey(r *reader, key Key) rights.Principal {
 	mayCreate := key.MayCreate && len(key.Policies.Claims) == 0 // else one holder could make a bucket for another, and own it
 	return rights.Principal{Name: key.Name, Admin: c.Admin, MayCreate: c.Admin || mayCreate, AllBuckets: key.AllBuckets, BucketLimit: key.BucketLimit,
-		Policies: r.boundPolicies(key, orZero(c.Session).Claims),
-		Address:  c.Address, CannedACL: c.CannedACL, Referer: c.Referer, Encryption: c.Encryption, TLS: c.TLS}
+		Policies: r.boundPolicies(key, orZero(c.Session).Claims), Session: r.narrowing(key), ByAccessKey: key.Terms.Policy != "",
+		Address: c.Address, CannedACL: c.CannedACL, Referer: c.Referer, Encryption: c.Encryption, TLS: c.TLS}
 }
 
 // access is a bucket's row, with what a caller may do by the settings that the bucket had when it was opened.
 type access struct {
 	rights.Access
 	bucket *bucket
+	now    time.Time // of the store; only for a command
 }
 
 // openBucket finds a bucket. It checks no right.
@@ -73,7 +79,7 @@ func accessTo(r *reader, who rights.Principal, b *bucket) access {
 	if b.Access.HasPolicy && !who.Admin {
 		settings.Policy = r.policy(b)
 	}
-	return access{rights.NewAccess(who, settings, granted), b}
+	return access{Access: rights.NewAccess(who, settings, granted), bucket: b}
 }
 
 // stored returns what decisions need of an object that has this metadata.

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"slices"
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
@@ -15,9 +16,9 @@ import (
 func (a *access) authorizeCommand(c *Command) error {
 	switch {
 	case c.PutObject != nil:
-		return cmp.Or(a.requireWrite(c.PutObject.Key, &c.PutObject.Meta), a.requireCondition(c.PutObject.Key, c.PutObject.Condition))
+		return cmp.Or(a.requireWrite(c.PutObject.Key, &c.PutObject.Meta, writeIf(c.PutObject.Condition)), a.requireCondition(c.PutObject.Key, c.PutObject.Condition))
 	case c.CreateUpload != nil:
-		return cmp.Or(a.requireWrite(c.CreateUpload.Key, &c.CreateUpload.Meta), a.requireCondition(c.CreateUpload.Key, c.CreateUpload.Condition))
+		return cmp.Or(a.requireWrite(c.CreateUpload.Key, &c.CreateUpload.Meta, policy.WritesNothing), a.requireCondition(c.CreateUpload.Key, c.CreateUpload.Condition))
 	case c.PutPart != nil: // its ACL and its tags were checked when the upload began
 		return a.Require(rights.Attempt{Action: policy.PutObject, Key: c.PutPart.Upload.Key, Incomplete: true})
 	case c.CompleteUpload != nil: // requireCompletion decides again, with the upload
@@ -59,23 +60,41 @@ func requireCreation(who rights.Principal, name string, c *CreateBucket, entitle
 
 // requireWrite checks the write of a new object. As at Amazon, each setting that it brings needs
 // the action that would set it later.
-func (a *access) requireWrite(key string, meta *Meta) error {
-	try := rights.Attempt{Key: key, Tags: meta.Tags, ACL: meta.ACL, Creates: true}
+func (a *access) requireWrite(key string, meta *Meta, write policy.Write) error {
+	days := a.daysOf(meta.Lock.Retention)
+	try := rights.Attempt{Key: key, Tags: meta.Tags, ACL: meta.ACL, Creates: true, Write: write, RetentionDays: days}
 	return cmp.Or(
 		a.requireIf(true, policy.PutObject, try),
 		a.requireIf(meta.ACL != rights.Private, policy.PutObjectACL, try),
 		a.requireFurtherIf(len(meta.Tags) > 0, policy.PutObjectTagging, try),
-		a.requireIf(meta.Lock.Retention.Mode != "", policy.PutObjectRetention, rights.Attempt{Key: key}),
+		a.requireIf(meta.Lock.Retention.Mode != "", policy.PutObjectRetention, rights.Attempt{Key: key, RetentionDays: days}),
 		a.requireIf(orZero(meta.Lock.LegalHold), policy.PutObjectLegalHold, rights.Attempt{Key: key}),
 		a.checkACLsOn(meta.ACL != rights.Private),
 	)
 }
 
+// writeIf describes a write that has some conditions. If-None-Match with an ETag would let it replace an object, so only * counts.
+func writeIf(conditions ...Condition) policy.Write {
+	if slices.ContainsFunc(conditions, func(c Condition) bool { return c.IfNoneMatch == "*" }) {
+		return policy.WritesIfAbsent
+	}
+	return policy.Writes
+}
+
+// daysOf returns for how many days a retention lasts, rounded up, or 0 if it is none.
+func (a *access) daysOf(r Retention) int64 {
+	const day = 24 * 60 * 60
+	if !r.isSet() {
+		return 0
+	}
+	return max((r.Until.Unix()-a.now.Unix()+day-1)/day, 1)
+}
+
 // requireCompletion checks the completion of an upload that began with this metadata. So a public
 // access block or a denial that was set during the upload applies. The attempt is incomplete, because
 // an upload does not remember which of the private ACLs it named.
-func (a *access) requireCompletion(key string, meta *Meta) error {
-	return a.Require(rights.Attempt{Action: policy.PutObject, Key: key, Tags: meta.Tags, ACL: meta.ACL, Incomplete: true, TagsKnown: !a.Who.Unrevised})
+func (a *access) requireCompletion(key string, meta *Meta, write policy.Write) error {
+	return a.Require(rights.Attempt{Action: policy.PutObject, Key: key, Tags: meta.Tags, ACL: meta.ACL, Incomplete: true, TagsKnown: !a.Who.Unrevised, Write: write})
 }
 
 // requireCondition checks that the caller may use a condition on an ETag. Such a condition tests a
@@ -132,10 +151,10 @@ func (a *access) requireACLChangeIf(needed bool, try rights.Attempt) error {
 // requireUpdate checks that the caller may make each change that c asks of an object that has this metadata.
 // conceal keeps a refusal from revealing that the object exists. Setting an ACL also needs a bucket with ACLs enabled.
 func (a *access) requireUpdate(c *UpdateObject, meta *Meta) error {
-	try := rights.Attempt{Key: c.Key, OnVersion: c.Version != "", Stored: meta.stored(), Tags: orZero(c.Tags), ACL: orZero(c.ACL)}
+	try := rights.Attempt{Key: c.Key, OnVersion: c.Version != "", Stored: meta.stored(), Tags: orZero(c.Tags), ACL: orZero(c.ACL), RetentionDays: a.daysOf(orZero(c.Retention))}
 	if c.Meta != nil {
 		// A copy onto itself needs GetObject too. Else whoever may write could publish a private object.
-		if err := cmp.Or(a.conceal(c.Key, a.requireIf(true, policy.GetObject, try)), a.requireWrite(c.Key, c.Meta)); err != nil {
+		if err := cmp.Or(a.conceal(c.Key, a.requireIf(true, policy.GetObject, try)), a.requireWrite(c.Key, c.Meta, writeIf(c.Condition))); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
@@ -26,6 +27,11 @@ type Explain struct {
 
 	Claims     []Pair // of a session of the key
 	Encryption string
+
+	AccessKey     string    // one of the key's, whose terms then count
+	Now           time.Time // for its end
+	IfAbsent      bool      // the request has If-None-Match: *
+	RetentionDays int64
 }
 
 // explain decides the request that q describes as a real one would be decided, and gives the reason in words.
@@ -46,8 +52,13 @@ func explain(r *reader, b *bucket, q *Explain) (Answer, error) {
 		return Answer{}, err
 	}
 	key, _ := r.keyByName(q.KeyName)
-	if key.Disabled {
-		reason := fmt.Sprintf("key %s is disabled; weedd s3 key enable %[1]s enables it", key.Name)
+	if q.AccessKey != "" {
+		if _, _, err := findAccessKey(r, q.KeyName, q.AccessKey); err != nil {
+			return Answer{}, err
+		}
+		key, _ = r.signer(q.AccessKey)
+	}
+	if reason := whyNoRequest(key, q); reason != "" {
 		return Answer{Explanation: &rights.Explanation{Action: q.Action, Reason: reason}}, nil
 	}
 	caller := Caller{Address: q.Address, TLS: q.TLS, CannedACL: q.CannedACL, Referer: q.Referer, Encryption: q.Encryption, Session: &Session{Claims: q.Claims}}
@@ -59,7 +70,10 @@ func explain(r *reader, b *bucket, q *Explain) (Answer, error) {
 	case policy.ListAllMyBuckets:
 		a = *rights.NewAccessOutside(who, "", who.HasKey())
 	}
-	try := rights.Attempt{Action: q.Action, Key: q.Key, OnVersion: q.Version != "", Tags: q.Tags}
+	try := rights.Attempt{Action: q.Action, Key: q.Key, OnVersion: q.Version != "", Tags: q.Tags, Write: policy.Writes, RetentionDays: q.RetentionDays}
+	if q.IfAbsent {
+		try.Write = policy.WritesIfAbsent
+	}
 	if q.Action.Class() == policy.ListsBucket {
 		try.Lists, try.Listing = true, listing(q.Action, q.Page).Listing
 	}
@@ -82,4 +96,17 @@ func explain(r *reader, b *bucket, q *Explain) (Answer, error) {
 		}
 	}
 	return Answer{Explanation: &e}, nil
+}
+
+// whyNoRequest says why all requests of a key are refused, or of the access key that q names; "" if they are not.
+func whyNoRequest(key Key, q *Explain) string {
+	switch {
+	case key.Disabled:
+		return fmt.Sprintf("key %s is disabled; weedd s3 key enable %[1]s enables it", key.Name)
+	case q.AccessKey != "" && key.Inactive:
+		return "the access key is inactive"
+	case key.Terms.CheckTime(q.Now) != nil:
+		return "the access key has expired"
+	}
+	return ""
 }

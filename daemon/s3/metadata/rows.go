@@ -46,8 +46,11 @@ const (
 	policyTextTable = 'Y' // bucket id: the policy's JSON
 	principalTable  = 'z' // name of a key, 0, name of a bucket whose policy names it: true
 
-	keyPolicyTable     = 'i' // name of a key: policy.OfKey
-	keyPolicyTextTable = 'I' // name of a key: []KeyPolicy
+	keyPolicyTable     = 'i' // name of a key, or with its prefix that of a group, a named policy or an access key: policy.OfKey
+	keyPolicyTextTable = 'I' // name of a key, or with its prefix that of a group: []KeyPolicy
+	namedPolicyTable   = 'P' // name: NamedPolicy
+	groupTable         = 'G' // name: Group, without its own policies
+	linkTable          = 'L' // see link: true
 
 	targetTable       = 't' // name: Target, without its Feed
 	feedTable         = 'F' // name of a target: feedRow
@@ -90,6 +93,8 @@ type state struct {
 	FeedLimit, FeedBytes int64 // of all backlogs together; both are 0 until Command.LimitFeeds
 
 	UsesSince time.Time // from when the uses of access keys are stored; zero until Command.NoteUses
+
+	NamedPolicies, Groups int64
 }
 
 // lease keeps a watch for WatchLease.

@@ -19,6 +19,8 @@ func Verify(table Reader) error {
 	v.stored = v.state()
 	v.targets()
 	v.keys()
+	v.namedPolicies()
+	v.groups()
 	v.buckets()
 	v.garbage()
 	v.expect(slices.Equal(v.keysInUse, v.stored.KeysInUse), "the encryption keys in use are %v, but the store counts %v", v.keysInUse, v.stored.KeysInUse)
@@ -73,6 +75,7 @@ func (v *verifier) keys() {
 		v.keysInUse.countSecrets(key, 1)
 		for _, a := range key.Further {
 			v.expect(need[string](v.reader, v.reach(textKey(furtherTable, a.ID))) == key.Name, "an access key of key %q belongs to another", key.Name)
+			v.termsOf(a)
 		}
 		for _, a := range key.AllAccessKeys() {
 			if _, found := get[LastUse](v.reader, textKey(lastUseTable, a.ID)); found {

@@ -25,9 +25,12 @@ var layers = []layer{
 		"volume/base/kernel", "volume/base/iolock", "volume/base/progress", "volume/base/pace", "volume/base/vfs", "volume/base/vnet", "volume/base/trace",
 		"volume/base/textfile", "volume/base/bypass", "daemon/s3/data/md5lanes", "cluster/summary", "volume/needle", "volume/erasure",
 		"volume/base/membudget", "volume/bulk", "daemon/s3/metadata/positional", "daemon/s3/data/checksum", "daemon/s3/api/s3error",
-		"daemon/s3/access/policy", "daemon/s3/access/rights", "daemon/s3/api/s3rules", "daemon/s3/data/seal",
+		"daemon/s3/access/policy", "daemon/s3/access/rights", "daemon/s3/api/s3rules", "daemon/s3/data/seal", "daemon/s3/access/miniobody",
 	}},
-	{name: "the metadata of S3", packages: []string{"daemon/s3/metadata", "daemon/s3/access/lastuse", "daemon/s3/access/requestlimit"}},
+	{name: "the metadata of S3", packages: []string{
+		"daemon/s3/metadata", "daemon/s3/access/lastuse", "daemon/s3/access/requestlimit",
+		"daemon/s3/access/manage", "daemon/s3/access/miniopolicy",
+	}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/reader", "volume/store/snapshot", "volume/store/ledger",

@@ -27,8 +27,8 @@ var actions = map[string]action{
 	"ListUsers":    {answer: listUsers, takes: "PathPrefix " + paging},
 	"UpdateUser":   {answer: updateUser, needs: "UserName", takes: "NewUserName NewPath"},
 	"DeleteUser":   {answer: deleteUser, needs: "UserName"},
-	"TagUser":      {answer: tagUser, needs: "UserName", takes: tagList},
-	"UntagUser":    {answer: untagUser, needs: "UserName", takes: "TagKeys.member.N"},
+	"TagUser":      {answer: addTags.ofUser, needs: "UserName", takes: tagList},
+	"UntagUser":    {answer: removeTags.ofUser, needs: "UserName", takes: "TagKeys.member.N"},
 	"ListUserTags": {answer: listUserTags, needs: "UserName", takes: paging},
 
 	"CreateAccessKey":      {answer: createAccessKey, takes: "UserName"},
@@ -42,9 +42,41 @@ var actions = map[string]action{
 	"ListUserPolicies": {answer: listUserPolicies, needs: "UserName", takes: paging},
 	"DeleteUserPolicy": {answer: deleteUserPolicy, needs: "UserName PolicyName"},
 
+	"CreatePolicy":          {answer: createPolicy, needs: "PolicyName PolicyDocument", takes: "Path Description " + tagList},
+	"GetPolicy":             {answer: getPolicy, needs: "PolicyArn"},
+	"ListPolicies":          {answer: listPolicies, takes: "Scope OnlyAttached PathPrefix " + paging},
+	"DeletePolicy":          {answer: deletePolicy, needs: "PolicyArn"},
+	"CreatePolicyVersion":   {answer: createPolicyVersion, needs: "PolicyArn PolicyDocument", takes: "SetAsDefault"},
+	"GetPolicyVersion":      {answer: getPolicyVersion, needs: "PolicyArn VersionId"},
+	"ListPolicyVersions":    {answer: listPolicyVersions, needs: "PolicyArn", takes: paging},
+	"DeletePolicyVersion":   {answer: deletePolicyVersion, needs: "PolicyArn VersionId"},
+	"TagPolicy":             {answer: addTags.ofPolicy, needs: "PolicyArn", takes: tagList},
+	"UntagPolicy":           {answer: removeTags.ofPolicy, needs: "PolicyArn", takes: "TagKeys.member.N"},
+	"ListPolicyTags":        {answer: listPolicyTags, needs: "PolicyArn", takes: paging},
+	"ListEntitiesForPolicy": {answer: listEntitiesForPolicy, needs: "PolicyArn", takes: "EntityFilter " + paging},
+
+	"AttachUserPolicy":          {answer: attach.ofUser, needs: "UserName PolicyArn"},
+	"DetachUserPolicy":          {answer: detach.ofUser, needs: "UserName PolicyArn"},
+	"ListAttachedUserPolicies":  {answer: listAttachedUserPolicies, needs: "UserName", takes: "PathPrefix " + paging},
+	"AttachGroupPolicy":         {answer: attach.ofGroup, needs: "GroupName PolicyArn"},
+	"DetachGroupPolicy":         {answer: detach.ofGroup, needs: "GroupName PolicyArn"},
+	"ListAttachedGroupPolicies": {answer: listAttachedGroupPolicies, needs: "GroupName", takes: "PathPrefix " + paging},
+
+	"CreateGroup":         {answer: createGroup, needs: "GroupName", takes: "Path"},
+	"GetGroup":            {answer: getGroup, needs: "GroupName", takes: paging},
+	"ListGroups":          {answer: listGroups, takes: "PathPrefix " + paging},
+	"UpdateGroup":         {answer: updateGroup, needs: "GroupName", takes: "NewGroupName NewPath"},
+	"DeleteGroup":         {answer: deleteGroup, needs: "GroupName"},
+	"AddUserToGroup":      {answer: addUserToGroup, needs: "GroupName UserName"},
+	"RemoveUserFromGroup": {answer: removeUserFromGroup, needs: "GroupName UserName"},
+	"ListGroupsForUser":   {answer: listGroupsForUser, needs: "UserName", takes: paging},
+
+	"PutGroupPolicy":    {answer: putGroupPolicy, needs: "GroupName PolicyName PolicyDocument"},
+	"GetGroupPolicy":    {answer: getGroupPolicy, needs: "GroupName PolicyName"},
+	"ListGroupPolicies": {answer: listGroupPolicies, needs: "GroupName", takes: paging},
+	"DeleteGroupPolicy": {answer: deleteGroupPolicy, needs: "GroupName PolicyName"},
+
 	// weedd has none of these things. Terraform asks for them before it deletes a user.
-	"ListGroupsForUser":              {answer: listNone("Groups"), needs: "UserName", takes: paging},
-	"ListAttachedUserPolicies":       {answer: listNone("AttachedPolicies"), needs: "UserName", takes: "PathPrefix " + paging},
 	"ListSSHPublicKeys":              {answer: listNone("SSHPublicKeys"), takes: "UserName " + paging},
 	"ListMFADevices":                 {answer: listNone("MFADevices"), takes: "UserName " + paging},
 	"ListVirtualMFADevices":          {answer: listNone("VirtualMFADevices"), takes: "AssignmentStatus " + paging},
@@ -74,19 +106,17 @@ func deleteLoginProfile(*call) error {
 	return s3error.New(s3error.NoSuchEntity, "No user of weedd has a login profile.")
 }
 
-const useInlinePolicy = "Give each user its own policy with PutUserPolicy (aws_iam_user_policy)."
-
 // alternatives say what to use for the actions that weedd lacks. The first that matches counts.
 var alternatives = []struct {
 	actions *regexp.Regexp
 	advice  string
 }{
-	{regexp.MustCompile(`Group`), "It has no groups. " + useInlinePolicy},
 	{regexp.MustCompile(`OpenIDConnect|SAML`), "Add an issuer of OpenID Connect to s3.issuers in the configuration, and admit its tokens with weedd s3 key trust."},
 	{regexp.MustCompile(`Role|InstanceProfile`), "A user serves as a role: make one with CreateUser (aws_iam_user), and admit tokens to it with weedd s3 key trust."},
 	{regexp.MustCompile(`LoginProfile|Password|MFA`), "People sign in to the console by OpenID Connect, or with an access key of CreateAccessKey (aws_iam_access_key)."},
 	{regexp.MustCompile(`Simulate`), "weedd s3 explain says what decides a request."},
-	{regexp.MustCompile(`Polic|Boundary`), "It has no managed policies. " + useInlinePolicy},
+	{regexp.MustCompile(`PolicyVersion`), "A policy has only its present version. CreatePolicyVersion replaces that."},
+	{regexp.MustCompile(`Boundary`), "It has no boundaries. Attach a policy that denies the rest, with AttachUserPolicy (aws_iam_user_policy_attachment)."},
 }
 
 // CheckAction refuses an action that weedd lacks, and says what to use.
@@ -94,7 +124,7 @@ func CheckAction(name string) error {
 	if _, known := actions[name]; known {
 		return nil
 	}
-	advice := "It has users, their access keys and their inline policies: see CreateUser, CreateAccessKey and PutUserPolicy."
+	advice := "It has users, access keys, groups and policies: see CreateUser, CreateAccessKey, CreateGroup and CreatePolicy."
 	for _, a := range alternatives {
 		if a.actions.MatchString(name) {
 			advice = a.advice

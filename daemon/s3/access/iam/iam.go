@@ -1,14 +1,17 @@
-// Package iam answers the part of Amazon's IAM that manages users. A user is a key, with its access keys and its inline
-// policies. Only admin keys may call it. Package metadata checks that again for each command and query.
+// Package iam answers the part of Amazon's IAM that manages users, groups and their policies. A user is a key, and
+// a managed policy is a named one. Only admin keys may call it. Package metadata checks that again for each command and query.
 package iam
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
+	"weedd/daemon/s3/access/manage"
 	"weedd/daemon/s3/access/queryapi"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
@@ -18,17 +21,22 @@ import (
 // call is a call of an admin key, while it is answered.
 type call struct {
 	*queryapi.Call
-	request  *s3request.Request
-	metadata metadata.Store
-	result   *s3request.Document
+	request *s3request.Request
+	ctx     context.Context
+	admin   manage.Admin
+	result  *s3request.Document
 }
 
 // Answer answers a call that has passed CheckAction. It sets the caller of r, for the audit log.
 func Answer(w http.ResponseWriter, r *s3request.Request, store metadata.Store, query *queryapi.Call) error {
-	c, a := &call{Call: query, request: r, metadata: store, result: query.Result()}, actions[query.Action]
-	if err := c.admit(); err != nil {
+	if err := query.Authenticate(r); err != nil {
 		return err
 	}
+	if _, err := manage.Admit(r.Context(), store, &r.Caller, "IAM"); err != nil {
+		return err
+	}
+	c := &call{Call: query, request: r, ctx: r.Context(), admin: manage.Admin{Store: store, Caller: r.Caller}, result: query.Result()}
+	a := actions[query.Action]
 	if err := a.checkParameters(query); err != nil {
 		return err
 	}
@@ -38,37 +46,9 @@ func Answer(w http.ResponseWriter, r *s3request.Request, store metadata.Store, q
 	return queryapi.Send(w, r, c.result)
 }
 
-// admit refuses every caller but an admin key, and refuses the sessions of that too. It sets Caller.Manages only
-// afterwards, because an older leader cannot decode that field. If an admin key exists, all masters can.
-func (c *call) admit() error {
-	if err := c.Authenticate(c.request); err != nil {
-		return err
-	}
-	caller := &c.request.Caller
-	signer, err := c.ask(metadata.Query{Secret: &caller.AccessKey})
-	switch {
-	case err != nil:
-		return err
-	case caller.Session != nil:
-		return s3error.New(s3error.AccessDenied, "Access denied: temporary credentials cannot call IAM. Sign with an admin key itself.")
-	case !signer.Key.Admin:
-		return s3error.New(s3error.AccessDenied, "Access denied: IAM needs an admin key, and key %q is none. "+
-			"An admin can add one with weedd s3 key add NAME --admin, once all masters have 0.5.0 or later.", signer.Key.Name)
-	}
-	caller.Manages = true
-	return nil
-}
+func (c *call) ask(q metadata.Query) (metadata.Answer, error) { return c.admin.Ask(c.ctx, q) }
 
-func (c *call) ask(q metadata.Query) (metadata.Answer, error) {
-	q.Caller = c.request.Caller
-	return c.metadata.Ask(c.request.Context(), q)
-}
-
-func (c *call) do(command metadata.Command) error {
-	command.Caller = c.request.Caller
-	_, err := c.metadata.Do(c.request.Context(), command)
-	return err
-}
+func (c *call) do(command metadata.Command) error { return c.admin.Do(c.ctx, command) }
 
 // userName returns the user that the call is about. Without the parameter, that is the caller.
 func (c *call) userName() string {
@@ -123,4 +103,23 @@ func page[T any](c *call, items []T, id func(T) string) ([]T, error) {
 	}
 	c.result.Text("Marker", id(items[size]))
 	return items[:size], nil
+}
+
+// writePage writes the page of items that the call asks for, as a list whose members write fills.
+func writePage[T any](c *call, list string, items []T, id func(T) string, write func(*s3request.Document, T)) error {
+	items, err := page(c, items, id)
+	c.result.Open(list)
+	for _, item := range items {
+		write(c.result.Open("member"), item)
+		c.result.Close()
+	}
+	c.result.Close()
+	return err
+}
+
+func itself(name string) string { return name }
+
+// isBelowPrefix reports whether a path, which is empty for the root, begins with the parameter PathPrefix.
+func (c *call) isBelowPrefix(path string) bool {
+	return strings.HasPrefix(cmp.Or(path, "/"), c.Values.Get("PathPrefix"))
 }

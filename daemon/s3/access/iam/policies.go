@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -21,20 +22,36 @@ func putUserPolicy(c *call) error {
 	return c.do(metadata.Command{PutKeyPolicy: &metadata.PutKeyPolicy{Key: c.userName(), Policy: policy}})
 }
 
-// getUserPolicy answers the text as it was put, so that Terraform sees no change.
 func getUserPolicy(c *call) error {
 	user, err := c.user()
 	if err != nil {
 		return err
 	}
+	c.result.Text("UserName", user.Key.Name)
+	return c.writeInlinePolicy(fmt.Sprintf("Key %q", user.Key.Name), user.Policies)
+}
+
+// findInlinePolicy returns the index of the policy that the call names, among those of a holder.
+func (c *call) findInlinePolicy(holder string, policies []metadata.KeyPolicy) (int, error) {
 	name := c.Values.Get("PolicyName")
-	i := slices.IndexFunc(user.Policies, func(p metadata.KeyPolicy) bool { return p.Name == name })
+	i := slices.IndexFunc(policies, func(p metadata.KeyPolicy) bool { return p.Name == name })
 	if i < 0 {
-		return s3error.New(s3error.NoSuchEntity, "Key %q has no policy named %.130q.", user.Key.Name, name)
+		return 0, s3error.New(s3error.NoSuchEntity, "%s has no policy named %.130q.", holder, name)
 	}
-	encoded := strings.ReplaceAll(url.QueryEscape(user.Policies[i].Text), "+", "%20") // botocore takes no + for a space
-	c.result.Text("UserName", user.Key.Name).Text("PolicyName", name).Text("PolicyDocument", encoded)
-	return nil
+	return i, nil
+}
+
+// writeInlinePolicy answers the text as it was put, so that Terraform sees no change.
+func (c *call) writeInlinePolicy(holder string, policies []metadata.KeyPolicy) error {
+	i, err := c.findInlinePolicy(holder, policies)
+	if err == nil {
+		c.result.Text("PolicyName", policies[i].Name).Text("PolicyDocument", encodePolicy(policies[i].Text))
+	}
+	return err
+}
+
+func encodePolicy(text string) string {
+	return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") // botocore takes no + for a space
 }
 
 func listUserPolicies(c *call) error {
@@ -42,7 +59,11 @@ func listUserPolicies(c *call) error {
 	if err != nil {
 		return err
 	}
-	policies, err := page(c, user.Policies, func(p metadata.KeyPolicy) string { return p.Name })
+	return c.writePolicyNames(user.Policies)
+}
+
+func (c *call) writePolicyNames(all []metadata.KeyPolicy) error {
+	policies, err := page(c, all, func(p metadata.KeyPolicy) string { return p.Name })
 	c.result.Open("PolicyNames")
 	for _, policy := range policies {
 		c.result.Text("member", policy.Name)
@@ -53,4 +74,42 @@ func listUserPolicies(c *call) error {
 
 func deleteUserPolicy(c *call) error {
 	return c.do(metadata.Command{DeleteKeyPolicy: &metadata.DeleteKeyPolicy{Key: c.userName(), Policy: c.Values.Get("PolicyName")}})
+}
+
+func putGroupPolicy(c *call) error {
+	policy := metadata.KeyPolicy{Name: c.Values.Get("PolicyName"), Text: c.Values.Get("PolicyDocument")}
+	return c.changeGroup(func(g *metadata.Group) error {
+		if slices.Contains(g.Policies, policy) {
+			return nil
+		}
+		g.Policies = append(slices.DeleteFunc(slices.Clone(g.Policies), func(p metadata.KeyPolicy) bool { return p.Name == policy.Name }), policy)
+		return metadata.CheckNewKeyPolicy(policy)
+	})
+}
+
+func getGroupPolicy(c *call) error {
+	g, err := c.group()
+	if err != nil {
+		return err
+	}
+	c.result.Text("GroupName", g.Name)
+	return c.writeInlinePolicy(fmt.Sprintf("Group %q", g.Name), g.Policies)
+}
+
+func listGroupPolicies(c *call) error {
+	g, err := c.group()
+	if err != nil {
+		return err
+	}
+	return c.writePolicyNames(g.Policies)
+}
+
+func deleteGroupPolicy(c *call) error {
+	return c.changeGroup(func(g *metadata.Group) error {
+		i, err := c.findInlinePolicy(fmt.Sprintf("Group %q", g.Name), g.Policies)
+		if err == nil {
+			g.Policies = slices.Concat(g.Policies[:i], g.Policies[i+1:])
+		}
+		return err
+	})
 }

@@ -26,40 +26,65 @@ func (c *call) tags() (tags []metadata.Pair, _ error) {
 
 func compareTags(a, b metadata.Pair) int { return strings.Compare(a.Name, b.Name) }
 
-// tagUser adds tags to a user. A new tag replaces an old one of the same name.
-func tagUser(c *call) error {
+// withTags returns tags with those of the call. A new tag replaces an old one of the same name.
+func (c *call) withTags(tags []metadata.Pair) ([]metadata.Pair, error) {
 	added, err := c.tags()
-	if err != nil {
-		return err
-	}
 	isReplaced := func(old metadata.Pair) bool {
 		_, found := slices.BinarySearchFunc(added, old, compareTags)
 		return found
 	}
-	return c.changeUser(func(key *metadata.Key) {
-		key.Tags = append(slices.DeleteFunc(slices.Clone(key.Tags), isReplaced), added...)
-		slices.SortFunc(key.Tags, compareTags)
-	})
+	return slices.SortedFunc(slices.Values(append(slices.DeleteFunc(slices.Clone(tags), isReplaced), added...)), compareTags), err
 }
 
-func untagUser(c *call) error {
+// withoutTags returns tags without those that the call names.
+func (c *call) withoutTags(tags []metadata.Pair) ([]metadata.Pair, error) {
 	removed := map[string]bool{}
 	for name := range c.Values {
 		if strings.HasPrefix(name, "TagKeys.member.") {
 			removed[c.Values.Get(name)] = true
 		}
 	}
-	return c.changeUser(func(key *metadata.Key) {
-		key.Tags = slices.DeleteFunc(slices.Clone(key.Tags), func(tag metadata.Pair) bool { return removed[tag.Name] })
+	return slices.DeleteFunc(slices.Clone(tags), func(tag metadata.Pair) bool { return removed[tag.Name] }), nil
+}
+
+// tagEdit is withTags or withoutTags.
+type tagEdit func(*call, []metadata.Pair) ([]metadata.Pair, error)
+
+func (edit tagEdit) ofUser(c *call) error {
+	_, err := c.admin.ChangeKey(c.ctx, c.userName(), func(key *metadata.Key) (err error) {
+		key.Tags, err = edit(c, key.Tags)
+		return err
+	})
+	return err
+}
+
+func (edit tagEdit) ofPolicy(c *call) error {
+	return c.changePolicy(func(p *metadata.NamedPolicy) (err error) {
+		p.Tags, err = edit(c, p.Tags)
+		return err
 	})
 }
+
+var addTags, removeTags tagEdit = (*call).withTags, (*call).withoutTags
 
 func listUserTags(c *call) error {
 	user, err := c.user()
 	if err != nil {
 		return err
 	}
-	tags, err := page(c, user.Key.Tags, func(tag metadata.Pair) string { return tag.Name })
+	return c.writePageOfTags(user.Key.Tags)
+}
+
+func listPolicyTags(c *call) error {
+	p, err := c.policy()
+	if err != nil {
+		return err
+	}
+	return c.writePageOfTags(p.Tags)
+}
+
+func (c *call) writePageOfTags(all []metadata.Pair) error {
+	tags, err := page(c, all, func(tag metadata.Pair) string { return tag.Name })
 	writeTags(c.result, tags)
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 
 	"weedd/daemon/s3/access/queryapi"
 	"weedd/daemon/s3/api/s3error"
@@ -41,7 +40,7 @@ func getUser(c *call) error {
 
 // allUsers returns the keys without their tags.
 func (c *call) allUsers() (metadata.Answer, error) {
-	return metadata.ListKeys(c.request.Context(), c.metadata, c.request.Caller, metadata.KeyPage{WithoutTags: true})
+	return metadata.ListKeys(c.ctx, c.admin.Store, c.admin.Caller, metadata.KeyPage{WithoutTags: true})
 }
 
 func listUsers(c *call) error {
@@ -49,14 +48,11 @@ func listUsers(c *call) error {
 	if err != nil {
 		return err
 	}
-	isElsewhere := func(k metadata.Key) bool { return !strings.HasPrefix(pathOf(&k), c.Values.Get("PathPrefix")) }
-	keys, err := page(c, slices.DeleteFunc(all.Keys, isElsewhere), func(k metadata.Key) string { return k.Name })
-	c.result.Open("Users")
-	for _, key := range keys {
-		writeUser(c.result.Open("member"), &key).Close()
-	}
-	c.result.Close()
-	return err
+	return c.writeUsers(slices.DeleteFunc(all.Keys, func(k metadata.Key) bool { return !c.isBelowPrefix(k.Path) }))
+}
+
+func (c *call) writeUsers(keys []metadata.Key) error {
+	return writePage(c, "Users", keys, func(k metadata.Key) string { return k.Name }, func(d *s3request.Document, k metadata.Key) { writeUser(d, &k) })
 }
 
 func writeUser(d *s3request.Document, key *metadata.Key) *s3request.Document {
@@ -95,35 +91,24 @@ func updateUser(c *call) error {
 	})
 }
 
-// changeUser changes the settings of a key. It begins again if somebody else has changed them meanwhile.
 func (c *call) changeUser(change func(*metadata.Key)) error {
-	const maxAttempts = 20 // an attempt fails only if another admin's change has succeeded
-	for attempt := 1; ; attempt++ {
-		user, err := c.user()
-		if err != nil {
-			return err
-		}
-		was := user.Key.WithFirst(metadata.AccessKey{}) // without an access key, so that PutKey keeps the stored one
-		key := was
-		change(&key)
-		if key.HasSettingsOf(&was) {
-			return nil
-		}
-		err = c.do(metadata.Command{PutKey: &metadata.PutKey{Key: key, Replace: true, Was: &was}})
-		if s3error.CodeOf(err) != s3error.PreconditionFailed || attempt == maxAttempts {
-			return err
-		}
-	}
+	_, err := c.admin.ChangeKey(c.ctx, c.userName(), func(key *metadata.Key) error {
+		change(key)
+		return nil
+	})
+	return err
 }
 
-// deleteUser refuses a user that still has access keys or policies, as Amazon does.
+// deleteUser refuses a user that still has access keys, policies or groups, as Amazon does.
 func deleteUser(c *call) error {
 	user, err := c.user()
 	if err != nil {
 		return err
 	}
-	if accessKeys, policies := len(user.Key.AccessKeys()), len(user.Policies); accessKeys+policies > 0 {
-		return s3error.New(s3error.DeleteConflict, "User %q still has access keys (%d) or policies (%d). Delete those first, as force_destroy does.", user.Key.Name, accessKeys, policies)
+	accessKeys, policies, groups := len(user.Key.AccessKeys()), len(user.Policies)+len(user.Key.Attached), len(user.Key.Groups)
+	if accessKeys+policies+groups > 0 {
+		return s3error.New(s3error.DeleteConflict, "User %q still has access keys (%d), policies (%d) or groups (%d). Remove those first, as force_destroy does.",
+			user.Key.Name, accessKeys, policies, groups)
 	}
 	return c.do(metadata.Command{DeleteKey: &user.Key.Name})
 }

@@ -1,4 +1,4 @@
-package minioiam
+package miniopolicy
 
 import (
 	"maps"

@@ -1,4 +1,4 @@
-package minioiam
+package miniopolicy
 
 import (
 	"maps"
@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// narrowed returns the policy of a service account that has its own besides those of its user. It has the denials
+// Narrowed returns the policy of a service account that has its own besides those of its user. It has the denials
 // of all, and allows what both sides do. Where that cannot be written down, it allows less.
-func narrowed(own policy, ofUser []policy) policy {
+func Narrowed(own Policy, ofUser []Policy) Policy {
 	all := own
 	all.statements = slices.DeleteFunc(slices.Clone(own.statements), func(s statement) bool { return s.Effect == allow })
 	for _, p := range ofUser {
-		all.notes, all.doubts = append(all.notes, p.notes...), append(all.doubts, p.doubts...)
+		all.Notes, all.Doubts = append(all.Notes, p.Notes...), append(all.Doubts, p.Doubts...)
 		for _, s := range p.statements {
 			if s.Effect == deny {
 				all.statements = append(all.statements, s)

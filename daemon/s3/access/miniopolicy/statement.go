@@ -1,6 +1,7 @@
-package minioiam
+package miniopolicy
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/metadata"
 )
 
@@ -24,48 +26,44 @@ const (
 type statement struct {
 	Sid                   string `json:",omitempty"`
 	Effect                string
-	Action, NotAction     []string   `json:",omitempty"`
-	Resource, NotResource []string   `json:",omitempty"`
-	Condition             conditions `json:",omitempty"`
+	Action, NotAction     list[string] `json:",omitempty"`
+	Resource, NotResource list[string] `json:",omitempty"`
+	Condition             conditions   `json:",omitempty"`
+	Principal             any          `json:",omitempty"` // MinIO ignores it in the policy of a user
 }
 
 // conditions has the values by operator and key.
-type conditions map[string]map[string][]any
+type conditions map[string]map[string]list[any]
 
-// sameConditionKeys mean the same in both stores. Those of tags and headers do not.
-var sameConditionKeys = []string{"aws:SourceIp", "aws:SecureTransport", "s3:prefix", "s3:delimiter", "s3:max-keys"}
+// list may be written as its only item.
+type list[T any] []T
 
-// policy is a translated policy.
-type policy struct {
-	name       string // at MinIO
-	statements []statement
-	notes      []string // what has changed
-	doubts     []string // why its key must be disabled
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *list[T]) UnmarshalJSON(text []byte) error {
+	if text[0] != '[' && string(text) != "null" {
+		text = slices.Concat([]byte("["), text, []byte("]"))
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	return decoder.Decode((*[]T)(l))
 }
 
-// translatePolicy returns what a policy means for a user. It leaves out an allowance that has no translation, and widens such a denial.
-func translatePolicy(name string, d document, username string) policy {
-	p := policy{name: name}
-	quoted, _ := json.Marshal(username)
-	spelled := string(quoted[1 : len(quoted)-1])
-	variables := strings.NewReplacer("${aws:username}", spelled, "${aws:userid}", spelled)
-	for i, text := range d.Statement {
-		p.add(fmt.Sprintf("Statement %d of policy %q", i+1, name), variables.Replace(string(text)))
-	}
-	return p
+// sameConditionKeys mean the same in both stores. Those of tags and headers do not.
+var sameConditionKeys = []string{
+	"aws:SourceIp", "aws:SecureTransport", "s3:prefix", "s3:delimiter", "s3:max-keys",
+	"aws:username", "aws:userid", "s3:object-lock-remaining-retention-days",
 }
 
 // add translates one statement. where begins the sentences about it.
-func (p *policy) add(where, text string) {
+func (p *Policy) add(where, text string) {
 	var source statement
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.DisallowUnknownFields()
-	decoder.UseNumber()
 	err := decoder.Decode(&source)
 	s := statement{Effect: source.Effect, Action: actionsOf(source), Condition: source.Condition}
 	if err != nil || s.Effect != allow && s.Effect != deny || len(source.Resource) > 0 && len(source.NotResource) > 0 {
 		p.statements = append(p.statements, statement{Effect: deny, Action: allActions, Resource: []string{"*"}})
-		p.doubts = append(p.doubts, where+" has a form that weedd does not know, so it denies everything here.")
+		p.Doubts = append(p.Doubts, where+" has a form that weedd does not know, so it denies everything here.")
 		return
 	}
 	p.noteUnknownActions(where, source)
@@ -74,19 +72,19 @@ func (p *policy) add(where, text string) {
 	}
 	s.Resource = p.resources(where, source.Resource, s.Effect == allow)
 	s.NotResource = p.resources(where, source.NotResource, s.Effect == deny)
-	switch err := s.check(); {
+	switch err := s.check(p.isRenamed); {
 	case err == nil:
 		p.statements = append(p.statements, s)
 		p.noteConditions(where, text)
 	case s.Effect == allow:
-		p.notes = append(p.notes, fmt.Sprintf("%s is left out, so its keys may do less: %v.", where, err))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s is left out, so its keys may do less: %v.", where, err))
 	default:
 		s.Condition = nil
-		if s.check() != nil {
+		if s.check(p.isRenamed) != nil {
 			s.Resource, s.NotResource = []string{"*"}, nil
 		}
 		p.statements = append(p.statements, s)
-		p.doubts = append(p.doubts, fmt.Sprintf("%s is a denial that cannot be translated, so it denies more here: %v.", where, err))
+		p.Doubts = append(p.Doubts, fmt.Sprintf("%s is a denial that cannot be translated, so it denies more here: %v.", where, err))
 	}
 }
 
@@ -101,12 +99,12 @@ func DependsOnConnection(text string) bool {
 }
 
 // noteConditions reports those that may admit more here.
-func (p *policy) noteConditions(where, text string) {
+func (p *Policy) noteConditions(where, text string) {
 	if DependsOnConnection(text) {
-		p.notes = append(p.notes, where+" "+ProxyWarning)
+		p.Notes = append(p.Notes, where+" "+ProxyWarning)
 	}
 	if strings.Contains(text, `"s3:prefix"`) {
-		p.notes = append(p.notes, `A condition that admits the prefix "" also admits a listing without a prefix here.`)
+		p.Notes = append(p.Notes, `A condition that admits the prefix "" also admits a listing without a prefix here.`)
 	}
 }
 
@@ -115,24 +113,31 @@ func AlsoMatchesFolder(pattern string) bool {
 	return strings.Contains(pattern, "/") && !strings.HasSuffix(pattern, "/") && !hasWildcard(pattern)
 }
 
-func (p *policy) noteUnknownActions(where string, source statement) {
+func (p *Policy) noteUnknownActions(where string, source statement) {
 	unknown := slices.DeleteFunc(slices.Sorted(slices.Values(source.Action)), func(pattern string) bool { return !isUnknown(pattern) })
 	if len(unknown) > 0 {
-		p.notes = append(p.notes, fmt.Sprintf("%s loses %q, since no policy of weedd has such actions.", where, unknown))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s loses %q, since no policy of weedd has such actions.", where, unknown))
+	}
+	restricting := source.NotAction
+	if source.Effect == deny {
+		restricting = slices.Concat(restricting, source.Action)
+	}
+	if i := slices.IndexFunc(restricting, func(action string) bool { return !policy.IsRealAction(action) }); i >= 0 {
+		p.Doubts = append(p.Doubts, fmt.Sprintf("%s has the unknown action %.100q, and a typing error there would open access.", where, restricting[i]))
 	}
 	if source.Effect == deny && anyMatches(unknown, "sts:AssumeRole") {
-		p.doubts = append(p.doubts, where+" denies sessions, but here each key can begin one with its own rights.")
+		p.Doubts = append(p.Doubts, where+" denies sessions, but here each key can begin one with its own rights.")
 	}
 }
 
 // resources translates a list of resources. MinIO compares them with BUCKET/ where weedd compares them with BUCKET.
 // If grants is set, the result matches no more than the list did, and otherwise no less.
-func (p *policy) resources(where string, patterns []string, grants bool) (translated []string) {
+func (p *Policy) resources(where string, patterns []string, grants bool) (translated []string) {
 	for _, pattern := range slices.Sorted(slices.Values(patterns)) {
 		path := strings.TrimPrefix(pattern, arn)
 		matchedNoBucket := hasWildcard(path) && !strings.Contains(path, "/") && !strings.HasSuffix(path, "*")
 		if grants && matchedNoBucket && !slices.Contains(patterns, pattern+"/*") {
-			p.notes = append(p.notes, fmt.Sprintf("%s loses the resource %q, which matches no bucket at MinIO.", where, pattern))
+			p.Notes = append(p.Notes, fmt.Sprintf("%s loses the resource %q, which matches no bucket at MinIO.", where, pattern))
 			continue
 		}
 		if pattern == "*" {
@@ -153,11 +158,11 @@ func (p *policy) resources(where string, patterns []string, grants bool) (transl
 			continue
 		}
 		if grants && addsObjects {
-			p.notes = append(p.notes, fmt.Sprintf("%s has %q, which at MinIO also matches buckets. Here its keys may not list these unless you add %q.", where, pattern, arn+bucket))
+			p.Notes = append(p.Notes, fmt.Sprintf("%s has %q, which at MinIO also matches buckets. Here its keys may not list these unless you add %q.", where, pattern, arn+bucket))
 			continue
 		}
 		translated = append(translated, arn+bucket)
-		p.notes = append(p.notes, fmt.Sprintf("%s also gets the resource %q, because at MinIO %q matches the bucket itself, as for ListBucket.", where, arn+bucket, pattern))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s also gets the resource %q, because at MinIO %q matches the bucket itself, as for ListBucket.", where, arn+bucket, pattern))
 	}
 	return translated
 }
@@ -165,16 +170,17 @@ func (p *policy) resources(where string, patterns []string, grants bool) (transl
 func hasWildcard(pattern string) bool { return strings.ContainsAny(pattern, "*?") }
 
 // check refuses a translation that weedd would refuse, or would read otherwise than MinIO.
-func (s statement) check() error {
+// isRenamed says that the key has another name than its user, so a condition on that would differ.
+func (s statement) check(isRenamed bool) error {
 	for _, operator := range slices.Sorted(maps.Keys(s.Condition)) {
 		for _, key := range slices.Sorted(maps.Keys(s.Condition[operator])) {
-			if !slices.Contains(sameConditionKeys, key) || operator == "Null" {
+			if !slices.Contains(sameConditionKeys, key) || operator == "Null" || isRenamed && strings.HasPrefix(key, "aws:user") {
 				return fmt.Errorf("weedd does not evaluate %.100q on %.100q as MinIO does", operator, key)
 			}
 		}
 	}
 	text := textOf([]statement{s})
-	if strings.Contains(text, "${") {
+	if strings.Contains(strings.ReplaceAll(text, username, ""), "${") {
 		return errors.New("it has a variable other than the user's name")
 	}
 	if err := metadata.CheckKeyPolicies([]metadata.KeyPolicy{{Name: "p", Text: text}}); err != nil {

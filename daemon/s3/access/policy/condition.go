@@ -32,6 +32,11 @@ const (
 	requestTag
 	referer // protocol version 3 lacked this one, and all after it
 	encryption
+	userID // protocol version 5 lacked this one, and all after it
+	userName
+	retentionDays
+	ifNoneMatch
+	creation
 )
 
 // factNames has the condition keys. The name of a tag follows its key after a slash.
@@ -40,6 +45,8 @@ var factNames = []string{
 	prefix: "s3:prefix", delimiter: "s3:delimiter", maxKeys: "s3:max-keys",
 	cannedACL: "s3:x-amz-acl", existingTag: "s3:ExistingObjectTag", requestTag: "s3:RequestObjectTag",
 	referer: "aws:Referer", encryption: "s3:x-amz-server-side-encryption",
+	userID: "aws:userid", userName: "aws:username", retentionDays: "s3:object-lock-remaining-retention-days",
+	ifNoneMatch: "s3:if-none-match", creation: "s3:ObjectCreationOperation",
 }
 
 // appliesTo reports whether a request for the action a can have a value for the condition key f.
@@ -49,8 +56,10 @@ func (f fact) appliesTo(a Action) bool {
 		return a.Class() == ListsBucket && a != GetBucketLocation
 	case cannedACL:
 		return a.SetsACL()
-	case encryption:
+	case encryption, ifNoneMatch, creation:
 		return a == PutObject
+	case retentionDays:
+		return a == PutObject || a == PutObjectRetention
 	case existingTag:
 		return a.OnObject() && a.Class() != WritesObject && a != DeleteObjectVersion && a != BypassGovernanceRetention
 	case requestTag:
@@ -98,9 +107,9 @@ func (t test) suits(f fact) bool {
 	case t == isNull:
 		return true
 	case t.isNumeric():
-		return f == maxKeys
+		return f == maxKeys || f == retentionDays
 	case t == boolean:
-		return f == secureTransport
+		return f == secureTransport || f == creation
 	}
 	return (t == inNetwork) == (f == sourceIP)
 }
@@ -120,6 +129,14 @@ func (c Condition) values(r *Request) []string {
 		return unlessEmpty(r.ACL)
 	case c.Fact == encryption:
 		return unlessEmpty(r.Encryption)
+	case c.Fact == userID, c.Fact == userName:
+		return unlessEmpty(r.Principal)
+	case c.Fact == retentionDays && r.RetentionDays != 0:
+		return []string{strconv.FormatInt(r.RetentionDays, 10)}
+	case c.Fact == ifNoneMatch && r.Write == WritesIfAbsent:
+		return []string{"*"}
+	case c.Fact == creation && r.Write != WritesNothing:
+		return []string{"true"}
 	case c.Fact == existingTag:
 		return c.tagValues(r.StoredTags, r.ExactTagNames)
 	case c.Fact == requestTag:
@@ -181,9 +198,16 @@ func (c Condition) holdsFor(value string) bool {
 	return c.Not != slices.ContainsFunc(c.Values, func(want string) bool { return c.Test.passes(value, want) })
 }
 
-// mayYetHave reports whether a fact that r lacks may only be unknown so far, because r is incomplete.
+// mayYetHave reports whether a fact that r lacks may only be unknown so far: r is incomplete, or a later request
+// will write the object.
 func (r *Request) mayYetHave(f fact) bool {
-	return r.Incomplete && f.appliesTo(r.Action) && (f == cannedACL || f == encryption || f.isTag() && !r.TagsKnown)
+	switch {
+	case !f.appliesTo(r.Action):
+		return false
+	case f == ifNoneMatch, f == creation:
+		return r.Write == WritesNothing
+	}
+	return r.Incomplete && (f == cannedACL || f == encryption || f == retentionDays || f.isTag() && !r.TagsKnown)
 }
 
 // passes compares the value of a request with a value of the policy, which Parse has checked.

@@ -29,9 +29,57 @@ func CheckDenials(d Document, checkBucketName func(string) error) error {
 	return nil
 }
 
-// PartialDenials returns a sentence for each bucket that a denial names but can never apply to, and for each such action
-// without a wildcard. It leaves out the statements that CheckDenials refuses.
-func PartialDenials(d Document, checkBucketName func(string) error) (warnings []string) {
+// Warnings says what the policy of a key names to no effect, apart from the statements that CheckDenials refuses.
+func Warnings(d Document, checkBucketName func(string) error) []string {
+	return slices.Concat(foreignActions(d), missedAllowances(d, checkBucketName), partialDenials(d, checkBucketName))
+}
+
+// missedAllowances returns a sentence for each action that an allowance names, and that no request can get by any
+// statement of the policy. It leaves out a pattern if one of its actions can be got.
+func missedAllowances(d Document, checkBucketName func(string) error) (warnings []string) {
+	parsed, claims, err := ParseOfKey(Newest, []Document{d})
+	if err != nil {
+		return nil
+	}
+	sample := sampleVariables(claims)
+	met := map[Action]bool{}
+	for _, s := range parsed.Statements {
+		for a, row := range Actions {
+			met[a] = met[a] || !s.Deny && s.Actions.has(row.Lower) && s.mayAllow(a, sample, checkBucketName)
+		}
+	}
+	for i, s := range parsed.Statements {
+		if s.Deny || s.Actions.Not {
+			continue
+		}
+		for _, pattern := range s.Actions.Members {
+			named := slices.DeleteFunc(slices.Sorted(maps.Keys(Actions)), func(a Action) bool { return !matches(pattern, Actions[a].Lower) })
+			if len(named) == 0 || slices.ContainsFunc(named, func(a Action) bool { return met[a] }) {
+				continue
+			}
+			alone := s
+			alone.Actions = Set{Members: []string{Actions[named[0]].Lower}}
+			warnings = append(warnings, fmt.Sprintf("Policy %q: Statement %d does not allow %s: %s.", d.Name, i+1, named[0], alone.whyNotMet(named[0], sample, checkBucketName)))
+		}
+	}
+	return warnings
+}
+
+// mayAllow reports whether a request for an action can match the conditions of s, and one of its resources.
+func (s Statement) mayAllow(a Action, sample Variables, checkBucketName func(string) error) bool {
+	s.Actions = Set{Members: []string{Actions[a].Lower}}
+	if !s.Resources.Not {
+		s.Resources.Members = slices.DeleteFunc(slices.Clone(s.Resources.Members), func(resource string) bool {
+			pattern, _ := sample.expand(resource, literal)
+			return !mayBeInBucket(pattern, checkBucketName)
+		})
+	}
+	return s.checkMeetable(sample, checkBucketName) == nil
+}
+
+// partialDenials returns a sentence for each bucket that a denial names but can never apply to, and for each such action
+// without a wildcard.
+func partialDenials(d Document, checkBucketName func(string) error) (warnings []string) {
 	parsed, claims, err := ParseOfKey(Newest, []Document{d})
 	if err != nil {
 		return nil

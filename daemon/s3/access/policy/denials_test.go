@@ -20,7 +20,7 @@ func TestTheActionThatADenialMissesIsNamed(t *testing.T) {
 	} {
 		text := fmt.Sprintf(`{"Statement": {"Effect": "Deny", "Action": ["s3:%s", "s3:%s"], "Resource": "arn:aws:s3:::%s", "Condition": {%s}}}`,
 			c.first, c.second, c.resource, c.condition)
-		warnings := PartialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil })
+		warnings := partialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil })
 		if got := strings.TrimPrefix(strings.Join(warnings, "\n"), `Policy "keep": Statement 1 does not deny `); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
@@ -35,7 +35,7 @@ func TestTheBucketThatADenialMissesIsNamed(t *testing.T) {
 		{"*", "home", "other/*", ""},
 	} {
 		text := fmt.Sprintf(`{"Statement": {"Effect": "Deny", "Action": "s3:%s", "Resource": ["arn:aws:s3:::%s", "arn:aws:s3:::%s"]}}`, c.action, c.first, c.second)
-		warnings := PartialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil })
+		warnings := partialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil })
 		_, got, _ := strings.Cut(strings.Join(warnings, "\n"), `denies nothing for "arn:aws:s3:::`)
 		got, _, _ = strings.Cut(got, `"`)
 		if got != c.want || len(warnings) > 1 {
@@ -46,7 +46,7 @@ func TestTheBucketThatADenialMissesIsNamed(t *testing.T) {
 
 func TestADenialOfKeysWithALeadingSlashGetsAWarning(t *testing.T) {
 	const text = `{"Statement": {"Effect": "Deny", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::home//secret/*"}}`
-	if warnings := PartialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil }); len(warnings) != 1 || !strings.Contains(warnings[0], "like MinIO") {
+	if warnings := partialDenials(Document{Name: "keep", Text: text}, func(string) error { return nil }); len(warnings) != 1 || !strings.Contains(warnings[0], "like MinIO") {
 		t.Error(warnings)
 	}
 }

@@ -116,3 +116,13 @@ func (n node) items() []node {
 	}
 	return []node{n}
 }
+
+// child returns the member of an object that has a name, or a null.
+func (n node) child(name string) node {
+	for _, c := range n.children {
+		if c.name == name {
+			return c
+		}
+	}
+	return node{}
+}

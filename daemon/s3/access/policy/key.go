@@ -16,6 +16,10 @@ type OfKey struct {
 type Origin struct {
 	Policy string // its name
 	Number int    // within that policy, from 1
+
+	// Only OfKey.Join sets these.
+	Attached bool   // it is a named policy
+	Group    string // through which the key has it; "" for none
 }
 
 // Document is the JSON of a policy, with its name.
@@ -36,22 +40,27 @@ func ParseOfKey(version uint8, documents []Document) (all *OfKey, claims []strin
 		}
 		for i, s := range parsed.Statements {
 			all.Statements = append(all.Statements, s)
-			all.Origins = append(all.Origins, Origin{d.Name, i + 1})
+			all.Origins = append(all.Origins, Origin{Policy: d.Name, Number: i + 1})
 		}
 	}
 	slices.Sort(p.claims)
 	return all, p.claims, all.checkFoldersApart()
 }
 
+// Join adds the statements of a named policy, or of a group's own policies, to k. group is "" if the key has them directly.
+func (k *OfKey) Join(other OfKey, attached bool, group string) {
+	k.Statements = append(k.Statements, other.Statements...)
+	for _, origin := range other.Origins {
+		origin.Attached, origin.Group = attached, group
+		k.Origins = append(k.Origins, origin)
+	}
+}
+
 // idleActions have no operation in weedd, so it changes nothing to allow or deny them. Amazon's examples of
 // policies for users have them for the sake of its console. Each has the protocol version since which masters accept it.
 var idleActions = map[string]uint8{"s3:getaccountpublicaccessblock": 5, "s3:listaccesspoints": 5}
 
+// hasOnlyIdleActions reports whether s names no action that weedd has.
 func (s *Statement) hasOnlyIdleActions() bool {
-	for _, action := range s.Actions.Members {
-		if _, isIdle := idleActions[action]; !isIdle {
-			return false
-		}
-	}
-	return !s.Actions.Not
+	return !s.Actions.Not && !slices.ContainsFunc(s.Actions.Members, isEvaluated)
 }

@@ -83,8 +83,12 @@ func (p *parser) policy(document string) (*Policy, error) {
 
 func (p *parser) statements(list node) (statements []Statement, _ error) {
 	sids := map[string]bool{}
+	parse := p.statement
+	if p.isLenient() {
+		parse = p.lenientStatement
+	}
 	for i, n := range list.items() {
-		s, err := p.statement(n)
+		s, err := parse(n)
 		if err == nil && s.Sid != "" && sids[s.Sid] {
 			err = fmt.Errorf("another statement has the Sid %.100q", s.Sid)
 		}
@@ -212,15 +216,22 @@ func (p *parser) anyAction(set Set, passes func(Action) bool) bool {
 	return false
 }
 
-// action returns the pattern of an action in lower case. It must match at least one action that weedd knows.
+// isLenient reports whether the policy may name what weedd lacks; see lenientStatement.
+func (p *parser) isLenient() bool { return p.ofKey && p.version >= lenientVersion }
+
+// knowsAction reports whether a pattern in lower case matches an action that the policy may name.
+func (p *parser) knowsAction(pattern string) bool {
+	since, isIdle := idleActions[pattern]
+	return p.ofKey && isIdle && since <= p.version || p.anyAction(Set{Members: []string{pattern}}, func(Action) bool { return true })
+}
+
+// action returns the pattern of an action in lower case. Unless the parser is lenient, weedd must know such an action.
 func (p *parser) action(n node) (string, error) {
 	pattern := strings.ToLower(n.text)
 	if err := p.checkPattern(pattern); err != nil {
 		return "", err
 	}
-	since, isIdle := idleActions[pattern]
-	known := p.ofKey && isIdle && since <= p.version || p.anyAction(Set{Members: []string{pattern}}, func(Action) bool { return true })
-	if !known {
+	if isForeign := p.isLenient() && n.kind == stringKind; !isForeign && !p.knowsAction(pattern) {
 		return "", fmt.Errorf("weedd does not evaluate the action %.100q", n.text)
 	}
 	return pattern, nil
@@ -303,15 +314,23 @@ func (p *parser) condition(c Condition, operator string, key node) (_ Condition,
 	known := i > 0 // the first name is empty
 	c.Fact, c.Tag = fact(max(i, 0)), tag
 	needsTag := c.Fact.isTag() // the name of a tag follows its key, after a slash
-	tooNew := c.Fact >= referer && p.version < 4
 	switch {
-	case !known, tooNew, needsTag != hasTag, needsTag && tag == "":
+	case !known, !p.knowsFact(c.Fact), needsTag != hasTag, needsTag && tag == "":
 		return c, fmt.Errorf("weedd does not evaluate the condition key %.100q", key.name)
 	case !c.Test.suits(c.Fact):
 		return c, fmt.Errorf("the operator %s cannot compare %s", operator, factNames[c.Fact])
 	}
 	c.Values, err = p.values(key, func(n node) (string, error) { return p.conditionValue(c.Test, n.text) })
 	return c, err
+}
+
+// knowsFact reports whether the policy may have a condition key. The parsed policy of a session reaches masters of any
+// version, so it gets none of the later ones.
+func (p *parser) knowsFact(f fact) bool {
+	if f >= userID {
+		return p.version >= lenientVersion && (p.ofKey || !p.session)
+	}
+	return f < referer || p.version >= 4
 }
 
 // conditionValue checks that a text suits a test, and returns it in the form that is stored.

@@ -50,7 +50,9 @@ type Request struct {
 	Listing *Listing // nil unless the action lists
 	ACL     string   // the canned ACL that the request brings
 
-	Encryption string // the kind that the request asks for
+	Encryption    string // the kind that the request asks for
+	RetentionDays int64  // until the retention that the request sets ends, rounded up; 0 for none
+	Write         Write
 
 	StoredTags, NewTags map[string]string // of the object, and those that the request brings
 
@@ -71,6 +73,16 @@ type Request struct {
 
 	Memo Memo // may be nil
 }
+
+// Write says whether a request for PutObject is the one that makes the object appear. The parts of an upload are not.
+type Write uint8
+
+// The kinds of Write.
+const (
+	WritesNothing Write = iota
+	Writes
+	WritesIfAbsent // it has If-None-Match: *
+)
 
 // Memo remembers for each action which statements Evaluate has found to apply, apart from their
 // resources. Requests may share one if those for the same action differ only in their key. Each

@@ -53,6 +53,17 @@ func (p *parser) principal(n node) (string, error) {
 	return n.text, nil
 }
 
+var accountID = regexp.MustCompile(`^\d{12}$`)
+
+// Account returns the first principal of p that looks like the number of an account at Amazon, or "".
+func (p *Policy) Account() string {
+	keys := p.Keys()
+	if i := slices.IndexFunc(keys, accountID.MatchString); i >= 0 {
+		return keys[i]
+	}
+	return ""
+}
+
 // WithoutKeys returns the document with "deleted:NAME" for each principal whose key is gone. A later
 // key of that name is then a stranger to the policy, also after a restore.
 func WithoutKeys(bucket, document string, gone func(name string) bool) (string, error) {

@@ -19,6 +19,7 @@ const (
 
 const (
 	username    = "aws:username"
+	userid      = "aws:userid" // the same
 	claimPrefix = "jwt:"
 )
 
@@ -72,7 +73,7 @@ func (p *parser) checkVariables(text string) error {
 			return fmt.Errorf("weedd does not evaluate variables such as %.100q", "${"+name+"}")
 		case !strings.Contains(text[len(before):], "}"):
 			return fmt.Errorf("the variable %.100q lacks its closing brace", "${"+name)
-		case isEscape(name), strings.EqualFold(name, username):
+		case isEscape(name), strings.EqualFold(name, username), strings.EqualFold(name, userid) && p.isLenient():
 		case !isClaim, claim == "", len(claim) > maxClaimName, strings.ContainsAny(claim, "*?${, "):
 			return fmt.Errorf("weedd does not evaluate the variable %.100q; it knows ${aws:username}, ${jwt:sub} and ${jwt:CLAIM}", "${"+name+"}")
 		case slices.Contains(p.claims, claim):
@@ -174,7 +175,7 @@ func variablesIn(text string) iter.Seq2[string, string] {
 	return func(yield func(before, name string) bool) {
 		parent := ""
 		for before, name, after := cutVariable(text); name != ""; before, name, after = cutVariable(after) {
-			if strings.EqualFold(name, username) {
+			if strings.EqualFold(name, username) || strings.EqualFold(name, userid) {
 				name = username
 			}
 			if !isEscape(name) && !yield(parent+before, name) {

@@ -17,7 +17,8 @@ type Principal struct {
 	AllBuckets  Right // see metadata.Key
 	BucketLimit int
 	Policies    *policy.OfKey  // with the values of their variables; nil if the key has none
-	Session     *policy.Policy // nil unless the caller is a narrowed session
+	Session     *policy.Policy // nil unless the caller is a narrowed session, or has a narrowed access key
+	ByAccessKey bool           // Session is the policy of its access key
 
 	Address, CannedACL, Referer, Encryption string // see metadata.Caller
 	TLS                                     bool
@@ -58,6 +59,9 @@ type Attempt struct {
 	Creates    bool // the action is part of writing a new object
 	Incomplete bool // what is empty here is not known; see policy.Request
 	TagsKnown  bool // although it is incomplete
+
+	Write         policy.Write
+	RetentionDays int64 // see policy.Request
 
 	AnyStoredTags, AnyListing bool // see policy.Request
 }
@@ -126,7 +130,7 @@ func (a *Access) Require(try Attempt) error {
 	case v.reason == deniedByPolicy:
 		return s3error.New(s3error.AccessDenied, "Access denied: the policy of bucket %q denies %s to this request.", a.bucket.Name, v.action)
 	case v.reason == deniedBySession, v.reason == outsideSession:
-		return s3error.New(s3error.AccessDenied, "Access denied: the policy of this session does not allow %s to this request.", v.action)
+		return s3error.New(s3error.AccessDenied, "Access denied: the policy of this %s does not allow %s to this request.", a.Who.narrower(), v.action)
 	case v.reason == readOnlyReplica:
 		return ErrReadOnlyReplica(a.bucket.Name)
 	case v.reason == beingImported:
@@ -144,6 +148,14 @@ func (a *Access) Require(try Attempt) error {
 	default:
 		return s3error.New(s3error.AccessDenied, "Access denied: key %q lacks the right %q on bucket %q, which %s needs.", a.Who.Name, v.need, a.bucket.Name, v.action)
 	}
+}
+
+// narrower names what has the policy in who.Session.
+func (who Principal) narrower() string {
+	if who.ByAccessKey {
+		return "access key"
+	}
+	return "session"
 }
 
 // keyPolicy returns the statements of all policies of the caller's key, or nil.

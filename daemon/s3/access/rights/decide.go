@@ -55,7 +55,7 @@ func (v verdict) hasStatement() bool { return v.statement != policy.NoStatement 
 // decide says whether an attempt is allowed, and why. Every action is decided here (rule N14). It weighs the caller's
 // right on the bucket, the policies of its key and of the bucket, and the ACL, and the first case of the switch that
 // applies wins. If none applies, the verdict's zero reason refuses. Having written an object gives no right to it.
-// The policy of a session comes last, and can only refuse.
+// The policy of a session or an access key comes last, and can only refuse.
 func (a *Access) decide(try Attempt) (v verdict) {
 	if a.needsVersionAction(try) {
 		try.Action = try.Action.OnVersion()
@@ -184,7 +184,7 @@ func (a *Access) evaluate(p *policy.Policy, memo policy.Memo, try Attempt) int {
 		Principal: a.Who.Name, Action: try.Action, Bucket: a.bucket.Name, Key: try.Key,
 		Address: a.Who.Address, TLS: a.Who.TLS, Referer: a.Who.Referer, Encryption: a.Who.Encryption, ACL: a.cannedACL(try),
 		Incomplete: try.Incomplete, TagsKnown: try.TagsKnown, AnyStoredTags: try.AnyStoredTags, AnyListing: try.AnyListing, ExactTagNames: a.Who.Unrevised,
-		StoredTags: tagMap(try.Stored.Tags), NewTags: tagMap(try.Tags),
+		StoredTags: tagMap(try.Stored.Tags), NewTags: tagMap(try.Tags), Write: try.Write, RetentionDays: try.RetentionDays,
 	}
 	if !try.Stored.Exists { // a memo serves many keys, so it must not depend on the tags of one
 		r.Memo = memo

@@ -14,6 +14,7 @@ type Explanation struct {
 	Statement int    // of the policy, from 1, if one applies
 	Missing   bool   // the object, whose ACL and tags might matter, does not exist
 	Policy    string // the name of the key's policy that has Statement; "" for that of the bucket
+	Group     string // through which the key has that policy, if any
 }
 
 // Explain decides try as Require does, and gives the reason in words. The caller sets Missing.
@@ -23,7 +24,7 @@ func (a *Access) Explain(try Attempt) Explanation {
 	switch {
 	case v.reason == byKey, v.reason == deniedByKey:
 		origin := a.Who.Policies.Origins[v.ofKey]
-		e.Policy, e.Statement = origin.Policy, origin.Number
+		e.Policy, e.Statement, e.Group = origin.Policy, origin.Number, origin.Group
 	case v.hasStatement():
 		e.Statement = v.statement + 1
 	}
@@ -41,11 +42,22 @@ func (a *Access) statementOf(v verdict) string {
 	switch {
 	case v.reason == byKey, v.reason == deniedByKey:
 		origin := a.Who.Policies.Origins[v.ofKey]
-		return name(origin.Number, a.Who.Policies.Statements[v.ofKey].Sid, fmt.Sprintf("the policy %s of key %s", origin.Policy, a.Who.Name))
+		return name(origin.Number, a.Who.Policies.Statements[v.ofKey].Sid, describeOrigin(origin, a.Who.Name))
 	case v.hasStatement():
 		return name(v.statement+1, a.bucket.Policy.Statements[v.statement].Sid, "the bucket's policy")
 	}
 	return ""
+}
+
+func describeOrigin(o policy.Origin, keyName string) string {
+	holder := "key " + keyName
+	if o.Group != "" {
+		holder = "group " + o.Group
+	}
+	if o.Attached {
+		return fmt.Sprintf("the policy %s, which is attached to %s,", o.Policy, holder)
+	}
+	return fmt.Sprintf("the policy %s of %s", o.Policy, holder)
 }
 
 // describeOutside gives the reason for an action that no bucket decides, if no statement applies to it.
@@ -65,6 +77,9 @@ func (a *Access) describeOutside(v verdict) string {
 
 // describe gives the reason of a verdict, for an admin.
 func (a *Access) describe(v verdict) string {
+	if v.reason == deniedBySession || v.reason == outsideSession {
+		return fmt.Sprintf("the policy of the %s does not allow it", a.Who.narrower())
+	}
 	statement := a.statementOf(v)
 	if statement == "" && v.action.NeedsNoBucket() {
 		return a.describeOutside(v)

@@ -24,6 +24,12 @@ func (who Principal) IsAllowedByKey(act policy.Action, bucketName string) bool {
 	return who.Policies != nil && NewAccessOutside(who, bucketName, false).Allows(act, Attempt{})
 }
 
+// ListsOnlyNamed reports whether the policy of the caller's access key neither allows nor denies ListAllMyBuckets.
+// The caller then sees the buckets that this policy shows, where a session would be refused.
+func (who Principal) ListsOnlyNamed() bool {
+	return who.ByAccessKey && NewAccessOutside(who, "", true).decide(Attempt{Action: policy.ListAllMyBuckets}).reason == outsideSession
+}
+
 // MayCreateNone reports whether it is certain that the caller can create no bucket, of whatever name.
 func (who Principal) MayCreateNone() bool { return !who.MayCreate && !who.keyPolicy().OffersCreation() }
 

@@ -2,6 +2,7 @@ package sts
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"weedd/daemon/s3/api/s3error"
@@ -15,6 +16,9 @@ const (
 	adminDuration  = time.Hour
 )
 
+// ErrNoSession says that the caller is right, but must go on signing with its access key.
+var ErrNoSession = errors.New("an access key with a policy begins no session")
+
 // BeginAtConsole gives a key that has signed in at the console a session. The session of an admin key is an
 // admin too, so no action of STS may call this. The session of any other key has no field that older masters lack.
 func (s Service) BeginAtConsole(ctx context.Context, caller metadata.Caller) (_ Credentials, isAdmin bool, _ error) {
@@ -24,6 +28,9 @@ func (s Service) BeginAtConsole(ctx context.Context, caller metadata.Caller) (_ 
 	key, err := s.confirm(ctx, caller)
 	if err != nil {
 		return Credentials{}, false, err
+	}
+	if key.Terms.Policy != "" {
+		return Credentials{}, false, ErrNoSession
 	}
 	wish := Wish{Name: ConsoleSession, Duration: maxDuration}
 	if key.Admin {

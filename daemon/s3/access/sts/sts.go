@@ -117,6 +117,9 @@ func (s Service) begin(ctx context.Context, caller metadata.Caller, holder s3req
 	if err != nil {
 		return Credentials{}, err
 	}
+	if key.Terms.CheckTime(c.Expires) != nil {
+		c.Expires = key.Terms.Expires
+	}
 	credentials := c.credentials(key)
 	if len(credentials.Token) > maxTokenSize {
 		return Credentials{}, s3error.New(s3error.PackedPolicyTooLarge, "The policy and the claims of the session do not fit into a token of %d bytes.", maxTokenSize)

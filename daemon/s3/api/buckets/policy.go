@@ -49,6 +49,21 @@ func readPolicy(r *s3request.Request, _ *metadata.Bucket) (metadata.UpdateBucket
 	return metadata.UpdateBucket{Policy: new(string(document))}, policy.CheckSyntax(string(document))
 }
 
+// withAdviceOnAccount adds to the refusal of a policy what to write in place of an account's root, if it names one.
+// At Amazon that principal leaves the decision to the users' own policies.
+func withAdviceOnAccount(r *s3request.Request, refusal error) error {
+	if !r.Repeatable() {
+		return refusal
+	}
+	document, _ := r.Document(policy.MaxSize, signature.BodyOptions{})
+	parsed, err := policy.Parse(r.Bucket, string(document))
+	if err != nil || parsed.Account() == "" {
+		return refusal
+	}
+	return s3error.New(s3error.MalformedPolicy, "%s weedd has no accounts, so in place of %s name each key, as in arn:aws:iam:::user/KEY. "+
+		"What a key's own policies allow needs no statement in the bucket's policy.", r.Explain(refusal).Message, parsed.Account())
+}
+
 // hasOtherEncoding reports whether a document has a byte order mark or is in UTF-16, as Windows writes
 // files. Such a policy is not converted, since it must be read back as it was put.
 func hasOtherEncoding(document []byte) bool {

@@ -44,7 +44,11 @@ func (h *Handlers) Get(s Setting) s3request.Handler {
 func (h *Handlers) Put(s Setting) s3request.Handler {
 	return func(w http.ResponseWriter, r *s3request.Request) error {
 		read := func(b *metadata.Bucket) (metadata.UpdateBucket, error) { return s.read(r, b) }
-		return s3request.UpdateBucket(w, r, h.metadata, s.put, cmp.Or(s.putStatus, http.StatusOK), read)
+		err := s3request.UpdateBucket(w, r, h.metadata, s.put, cmp.Or(s.putStatus, http.StatusOK), read)
+		if s3error.CodeOf(err) == s3error.MalformedPolicy {
+			return withAdviceOnAccount(r, err)
+		}
+		return err
 	}
 }
 

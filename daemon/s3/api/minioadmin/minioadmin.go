@@ -1,5 +1,5 @@
-// Package minioadmin answers the calls of MinIO's API for admins, which weedd lacks. It tells them from requests to
-// a bucket named minio, and refuses each with the command of weedd that does the same.
+// Package minioadmin answers the calls of MinIO's API for admins that manage users, policies, groups and service accounts.
+// It tells all its calls from requests to a bucket named minio, and refuses the others with the command of weedd that does the same.
 package minioadmin
 
 import (
@@ -21,21 +21,10 @@ type Advice struct {
 
 // AllAdvice covers what mc sends, and more.
 var AllAdvice = []Advice{
-	{"info storageinfo datausageinfo metrics scanner top pools healthinfo", "Use `weedd status`, and `weedd s3 bucket list` for the sizes of buckets."},
-	{"add-user", "Use `weedd s3 key add NAME --access-key NAME --secret-file FILE`."},
-	{"remove-user", "Use `weedd s3 key remove NAME`."},
-	{"list-users user-info accountinfo", "Use `weedd s3 key list`."},
-	{"set-user-status", "Use `weedd s3 key disable NAME` or `weedd s3 key enable NAME`."},
+	{"storageinfo datausageinfo metrics scanner top pools healthinfo", "Use `weedd status`, and `weedd s3 bucket list` for the sizes of buckets."},
+	{"accountinfo", "Use `weedd s3 key list`."},
 	{"temporary-account-info revoke-tokens", "Sessions are not stored. `weedd s3 key disable NAME` ends those of a key."},
-	{"add-service-account", "Use `weedd s3 key access add NAME`."},
-	{"list-service-accounts list-access-keys-bulk info-service-account info-access-key", "Use `weedd s3 key access list`."},
-	{"update-service-account", "Use `weedd s3 key access deactivate NAME ID` or `weedd s3 key access activate NAME ID`. For a new secret, use `weedd s3 key access add NAME`."},
-	{"delete-service-account", "Use `weedd s3 key access remove NAME ID`."},
-	{"group groups update-group-members set-group-status", "There are no groups. Give each key the policy, with `weedd s3 key policy put NAME POLICY FILE`."},
-	{"add-canned-policy set-user-or-group-policy idp/builtin/policy/attach",
-		"A policy belongs to one key: use `weedd s3 key policy put NAME POLICY FILE`. In place of readwrite, use `weedd s3 key set NAME --all-buckets own`."},
-	{"remove-canned-policy idp/builtin/policy/detach", "Use `weedd s3 key policy remove NAME POLICY`."},
-	{"list-canned-policies info-canned-policy idp/builtin", "Use `weedd s3 key policy list NAME` and `weedd s3 key policy show NAME POLICY`."},
+	{"idp/builtin", "`weedd s3 policy list` shows the keys and groups of each policy."},
 	{"idp idp-config", "For OpenID Connect, set s3.issuers and use `weedd s3 key trust NAME --issuer URL --audience AUDIENCE --claim NAME=VALUE`. There is no LDAP."},
 	{"set-bucket-quota", "Use `weedd s3 bucket set BUCKET --quota-bytes 1TiB`."},
 	{"get-bucket-quota", "Use `weedd s3 bucket list`."},
@@ -66,11 +55,13 @@ var callPath = regexp.MustCompile(`^/minio/(?:admin/v[3-9]|kms/v1)/([^/]+(?:/[^/
 // only if it has the path of a known one, or if MinIO's library for admins asks for it.
 func CallOf(r *http.Request) Call {
 	match := callPath.FindStringSubmatch(r.URL.Path)
-	if match == nil || Call(match[1]).advice() == "" && !strings.Contains(r.UserAgent(), "madmin-go/") {
+	if match == nil || !Call(match[1]).isKnown() && !strings.Contains(r.UserAgent(), "madmin-go/") {
 		return ""
 	}
 	return Call(match[1])
 }
+
+func (c Call) isKnown() bool { return calls[c].answer != nil || c.advice() != "" }
 
 // advice returns that of the longest path that c begins with, or "".
 func (c Call) advice() string {
@@ -84,9 +75,9 @@ func (c Call) advice() string {
 	return ""
 }
 
-// Refusal returns the error of c. It tells nothing of the store, so it needs no signature.
-func (c Call) Refusal() error {
-	sentences := strings.TrimSpace("weedd does not have MinIO's API for admins. " + c.advice())
+// refusal returns the error of a call that weedd lacks. It tells nothing of the store, so it needs no signature.
+func (c Call) refusal() error {
+	sentences := strings.TrimSpace("weedd does not have this call of MinIO's API for admins. " + c.advice())
 	return s3error.New(s3error.NotImplemented, "%s For more, see `weedd s3 --help`.", sentences)
 }
 

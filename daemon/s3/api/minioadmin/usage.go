@@ -7,7 +7,7 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// DataUsage is the one call that is served. "mc stat" makes it, and takes any error for an empty bucket.
+// DataUsage is the one call that any key may make. "mc stat" makes it, and takes any error for an empty bucket.
 const DataUsage Call = "datausageinfo"
 
 type bucketUsage struct {

@@ -105,6 +105,18 @@ const (
 	LimitExceeded          Code = "LimitExceeded"
 )
 
+// The codes of MinIO's API for admins.
+const (
+	MinIOAlreadyApplied    Code = "XMinioAdminPolicyChangeAlreadyApplied"
+	MinIOGroupNotEmpty     Code = "XMinioAdminGroupNotEmpty"
+	MinIONoSuchGroup       Code = "XMinioAdminNoSuchGroup"
+	MinIONoSuchPolicy      Code = "XMinioAdminNoSuchPolicy"
+	MinIONoSuchUser        Code = "XMinioAdminNoSuchUser"
+	MinIONoSuchAccount     Code = "XMinioInvalidIAMCredentials"
+	MinIOPolicyInUse       Code = "XMinioIAMPolicyInUse"
+	MinIOAccountNotAllowed Code = "XMinioIAMServiceAccountNotAllowed"
+)
+
 // The codes that only an import gets.
 const (
 	ImportAddsOnly        Code = "ImportAddsOnly"
@@ -120,6 +132,8 @@ func (c Code) Status() int {
 	switch c {
 	case AccessDenied, AccessForbidden, InvalidAccessKeyID, QuotaExceeded, RequestTimeTooSkewed, SignatureDoesNotMatch:
 		return 403
+	case MinIONoSuchGroup, MinIONoSuchPolicy, MinIONoSuchUser, MinIONoSuchAccount:
+		return 404
 	case MethodNotAllowed:
 		return 405
 	case BucketAlreadyExists, BucketAlreadyOwnedByYou, BucketNotEmpty, ConditionalRequestConflict, EntityAlreadyExists, InvalidBucketState,

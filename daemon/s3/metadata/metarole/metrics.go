@@ -53,6 +53,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 		gauge("s3_garbage_bytes", "Bytes of deleted and replaced objects whose blobs have yet to be deleted.", c.GarbageBytes)
 		gauge("s3_garbage_overdue_seconds", "Seconds for which the oldest garbage has been due.", c.GarbageOverdueSeconds)
 		gauge("s3_buckets_near_quota", "Buckets that use 90% of their quota or more.", c.Usage.NearQuota)
+		gauge("s3_access_keys_expiring", "Access keys that are in use, and expire within a week.", c.Expiring.Count)
 		collectUsage(out, c.Usage)
 		collectTargets(out, v.Targets)
 		if c.Lost != nil && (c.Lost.Known || c.Lost.Blobs > 0) {

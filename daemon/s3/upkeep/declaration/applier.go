@@ -53,7 +53,7 @@ func NewApplier(o Options) *Applier {
 }
 
 func (a *Applier) isEmpty() bool {
-	return a.opts.Key == nil && len(a.opts.Keys)+len(a.opts.Buckets) == 0
+	return a.opts.Key == nil && len(a.opts.Keys)+len(a.opts.Buckets)+len(a.opts.Policies)+len(a.opts.Groups) == 0
 }
 
 // Reasons says why the node should get no requests yet; nil if it should.
@@ -148,8 +148,15 @@ func (a *Applier) apply(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// These come after all buckets, since a key gets its rights only when it is added.
 	var refused error
+	for _, c := range a.opts.sharedCommands(answer.Marks) {
+		err := a.declareShared(ctx, c)
+		if err != nil && !isLasting(err) {
+			return err
+		}
+		refused = cmp.Or(refused, err)
+	}
+	// These come last, since a key gets its rights only when it is added.
 	for _, key := range a.opts.Keys {
 		err := a.declareKey(ctx, key.command(), answer.Marks)
 		if err != nil && !isLasting(err) {

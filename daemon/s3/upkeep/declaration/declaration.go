@@ -1,4 +1,4 @@
-// Package declaration gives the store what the configuration declares. That is keys and buckets.
+// Package declaration gives the store what the configuration declares. That is keys, buckets, named policies and groups.
 // The metadata applies each of them once (metadata.Mark), so every master sends its own at every start.
 package declaration
 
@@ -20,6 +20,9 @@ type Declaration struct {
 	Key     *metadata.Key // that of s3.access_key; nil for none; see NewKey
 	Keys    []Key         // those of a Document
 	Buckets []Bucket
+
+	Policies []Policy
+	Groups   []Group
 }
 
 // NewKey returns the key of s3.access_key, which may do everything in S3.

@@ -25,6 +25,7 @@ func (a *Applier) reportDifferences(ctx context.Context) {
 	for _, b := range a.opts.Buckets {
 		a.reportBucket(ctx, b)
 	}
+	a.reportShared(ctx)
 }
 
 // storedKey returns the key that has the declared access key and secret. It logs if there is none.
@@ -71,7 +72,7 @@ func (a *Applier) reportKey(ctx context.Context, c metadata.Command) {
 		return
 	}
 	same := stored.Admin == declared.Admin && stored.MayCreate == declared.MayCreate && stored.RequestLimit == declared.RequestLimit &&
-		slices.Equal(answer.Policies, c.DeclaredAccess.Policies)
+		slices.Equal(answer.Policies, c.DeclaredAccess.Policies) && slices.Equal(stored.Attached, declared.Attached) && slices.Equal(stored.Groups, declared.Groups)
 	for bucket, right := range answer.Rights {
 		same = same && (right == c.DeclaredAccess.Rights[bucket] || declared.MayCreate && right == rights.Own) // it owns the buckets that it creates
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3rules"
 	"weedd/daemon/s3/metadata"
@@ -16,6 +17,9 @@ import (
 type Document struct {
 	Keys    []Key    `toml:"keys"`
 	Buckets []Bucket `toml:"buckets"`
+
+	Policies []Policy `toml:"policies"`
+	Groups   []Group  `toml:"groups"`
 }
 
 // Key is a key of a Document.
@@ -30,6 +34,8 @@ type Key struct {
 	Write         []string          `toml:"write"`
 	Own           []string          `toml:"own"`
 	Policies      map[string]string `toml:"policies"` // their texts, by name
+	Attach        []string          `toml:"attach"`   // named policies
+	Groups        []string          `toml:"groups"`
 
 	Secret string `toml:"-"` // from SecretFile
 }
@@ -43,6 +49,7 @@ func (k Key) command() metadata.Command {
 		}
 	}
 	key := metadata.Key{Name: k.Name, AccessKey: k.accessKey(), Secret: k.Secret, Admin: k.Admin, MayCreate: k.CreateBuckets, RequestLimit: k.RequestLimit}
+	key.Attached, key.Groups = sorted(k.Attach), sorted(k.Groups)
 	return metadata.Command{Caller: admin, DeclareKey: &key, DeclaredAccess: access}
 }
 
@@ -65,6 +72,18 @@ func (d *Declaration) Add(doc Document) (mistakes error) {
 		}
 		d.Buckets = append(d.Buckets, b)
 	}
+	for _, p := range doc.Policies {
+		if err := d.checkPolicy(p); err != nil {
+			mistakes = errors.Join(mistakes, fmt.Errorf("policy %.80q: %w", p.Name, err))
+		}
+		d.Policies = append(d.Policies, p)
+	}
+	for _, g := range doc.Groups {
+		if err := d.checkGroup(g); err != nil {
+			mistakes = errors.Join(mistakes, fmt.Errorf("group %.80q: %w", g.Name, err))
+		}
+		d.Groups = append(d.Groups, g)
+	}
 	for _, k := range doc.Keys {
 		if err := d.checkKey(k); err != nil {
 			mistakes = errors.Join(mistakes, fmt.Errorf("key %.80q: %w", k.Name, err))
@@ -74,10 +93,16 @@ func (d *Declaration) Add(doc Document) (mistakes error) {
 	return mistakes
 }
 
-// Warnings names the declared policies that have a denial which no request can meet.
+// Warnings says what the declared policies name to no effect.
 func (d *Declaration) Warnings() (warnings []string) {
 	for _, k := range d.Keys {
 		warnings = append(warnings, metadata.DenialWarnings(k.Name, k.policies())...)
+		for _, p := range k.policies() {
+			warnings = append(warnings, policy.Warnings(p, metadata.CheckBucketName)...)
+		}
+	}
+	for _, p := range d.Policies {
+		warnings = append(warnings, p.warnings()...)
 	}
 	return warnings
 }
@@ -115,7 +140,7 @@ func (d *Declaration) checkKey(k Key) error {
 	}
 	k.Secret = "any"
 	key := *k.command().DeclareKey
-	return cmp.Or(metadata.CheckAccessKey(key), metadata.CheckKeySettings(key), metadata.CheckKeyPolicies(k.policies()))
+	return cmp.Or(metadata.CheckAccessKey(key), metadata.CheckKeySettings(key), metadata.CheckKeyPolicies(k.policies()), d.checkDeclared(k.Attach, k.Groups))
 }
 
 // CORSRule is a rule as operators write it.

@@ -1,6 +1,7 @@
 package s3admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
 	"weedd/volume"
@@ -21,13 +23,20 @@ type AccessKey struct {
 	LastUsed time.Time `json:"last_used,omitzero"` // the beginning of that hour; zero if it was not used after KnownSince
 	// KnownSince is the time before which uses may be unknown. It is zero if the leader is too old to know any.
 	KnownSince time.Time `json:"known_since,omitzero"`
+
+	Expires        time.Time `json:"expires,omitzero"`
+	Policy         string    `json:"policy,omitempty"`          // that narrows it
+	ServiceAccount bool      `json:"service_account,omitempty"` // mc admin has made it
 }
 
 func accessKeysOf(k *metadata.Key, uses map[string]metadata.LastUse) []AccessKey {
 	list := []AccessKey{}
 	for _, a := range k.AccessKeys() {
 		use := uses[a.ID]
-		list = append(list, AccessKey{ID: a.ID, Active: !a.Inactive, Created: a.Created.UTC(), LastUsed: use.At.UTC(), KnownSince: use.Since.UTC()})
+		list = append(list, AccessKey{
+			ID: a.ID, Active: !a.Inactive, Created: a.Created.UTC(), LastUsed: use.At.UTC(), KnownSince: use.Since.UTC(),
+			Expires: a.Terms.Expires, Policy: a.Terms.Policy, ServiceAccount: a.Terms.ServiceAccount,
+		})
 	}
 	return list
 }
@@ -42,16 +51,19 @@ func (s admin) lastUses(ctx context.Context, name string) (map[string]metadata.L
 }
 
 // AccessKeyChange is the body of a POST to AccessKeysPath. Adding an access key that the key has is refused unless
-// the secret is the same. Removing one that no key has changes nothing.
+// the secret, the end and the policy are the same. Removing one that no key has changes nothing.
 type AccessKeyChange struct {
 	Action    Action `json:"action"`
 	Key       string `json:"key"` // its name
 	AccessKey string `json:"access_key"`
 	Secret    string `json:"secret,omitempty"` // for Add
 	Active    *bool  `json:"active,omitempty"` // Set needs it; for Add, nil means true
+
+	Expires time.Time `json:"expires,omitzero"` // for Add
+	Policy  string    `json:"policy,omitempty"` // likewise
 }
 
-func (s admin) changeAccessKey(ctx context.Context, c AccessKeyChange) (ChangedKey, error) {
+func (s server) changeAccessKey(ctx context.Context, c AccessKeyChange) (ChangedKey, error) {
 	key, err := s.key(ctx, c.Key)
 	if err != nil {
 		return ChangedKey{}, err
@@ -64,21 +76,38 @@ func (s admin) changeAccessKey(ctx context.Context, c AccessKeyChange) (ChangedK
 		return ChangedKey{}, err
 	}
 	key, err = s.key(ctx, c.Key)
-	return ChangedKey{Key: key, Changed: true}, err
+	out := ChangedKey{Key: key, Changed: true}
+	if c.Policy != "" {
+		out.Warnings = policy.Warnings(metadata.Terms{Policy: c.Policy}.Document(), metadata.CheckBucketName)
+	}
+	return out, err
+}
+
+// planNewAccessKey is planAccessKey for the action Add.
+func (s server) planNewAccessKey(ctx context.Context, c AccessKeyChange, key Key) (*metadata.Command, error) {
+	terms := metadata.Terms{Expires: c.Expires.UTC(), Policy: c.Policy}
+	has, err := s.hasSecret(ctx, key, c.AccessKey, c.Secret)
+	hasTerms := func(a AccessKey) bool {
+		return a.ID == c.AccessKey && terms.Equal(metadata.Terms{Expires: a.Expires, Policy: a.Policy})
+	}
+	switch {
+	case err != nil, has && slices.ContainsFunc(key.AccessKeys, hasTerms):
+		return nil, err
+	case has:
+		return nil, s3error.New(s3error.EntityAlreadyExists, "access key %s exists with another end or policy, and those never change; remove it first", c.AccessKey)
+	}
+	added := metadata.AccessKey{ID: c.AccessKey, Secret: c.Secret, Inactive: c.Active != nil && !*c.Active, Terms: terms}
+	// Checked here too, so that a mistake does not rule out a downgrade.
+	err = cmp.Or(metadata.CheckAccessKey(metadata.Key{Name: c.Key}.WithFirst(added)), terms.CheckEnd(s.Now()), terms.Check(), policy.CheckDenials(terms.Document(), metadata.CheckBucketName))
+	return &metadata.Command{AddAccessKey: &metadata.AddAccessKey{Key: c.Key, AccessKey: added}}, err
 }
 
 // planAccessKey returns the command that c asks for, or nil if the key is so already.
-func (s admin) planAccessKey(ctx context.Context, c AccessKeyChange, key Key) (*metadata.Command, error) {
+func (s server) planAccessKey(ctx context.Context, c AccessKeyChange, key Key) (*metadata.Command, error) {
 	i := slices.IndexFunc(key.AccessKeys, func(a AccessKey) bool { return a.ID == c.AccessKey })
-	inactive := c.Active != nil && !*c.Active
 	switch c.Action {
 	case Add:
-		if has, err := s.hasSecret(ctx, key, c.AccessKey, c.Secret); has || err != nil {
-			return nil, err
-		}
-		added := metadata.AccessKey{ID: c.AccessKey, Secret: c.Secret, Inactive: inactive}
-		// Checked here too, so that a mistake does not rule out a downgrade.
-		return &metadata.Command{AddAccessKey: &metadata.AddAccessKey{Key: c.Key, AccessKey: added}}, metadata.CheckAccessKey(metadata.Key{Name: c.Key}.WithFirst(added))
+		return s.planNewAccessKey(ctx, c, key)
 	case Set:
 		switch {
 		case c.Active == nil:
@@ -88,7 +117,7 @@ func (s admin) planAccessKey(ctx context.Context, c AccessKeyChange, key Key) (*
 		case key.AccessKeys[i].Active == *c.Active:
 			return nil, nil
 		}
-		return &metadata.Command{SetAccessKey: &metadata.SetAccessKey{Key: c.Key, ID: c.AccessKey, Inactive: inactive}}, nil
+		return &metadata.Command{SetAccessKey: &metadata.SetAccessKey{Key: c.Key, ID: c.AccessKey, Inactive: !*c.Active}}, nil
 	case Remove:
 		if i < 0 {
 			return nil, s.checkGone(ctx, c.AccessKey)

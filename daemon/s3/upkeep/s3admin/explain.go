@@ -33,6 +33,10 @@ type Question struct {
 
 	Claims     map[string]string `json:"claims,omitempty"` // of the token that began a session of the key
 	Encryption string            `json:"encryption,omitempty"`
+
+	AccessKey     string `json:"access_key,omitempty"` // one of the key's, whose end and policy then count
+	IfNoneMatch   bool   `json:"if_none_match,omitempty"`
+	RetentionDays int64  `json:"retention_days,omitempty"`
 }
 
 // Explanation is the response to a Question.
@@ -41,21 +45,25 @@ type Explanation struct {
 	Allowed       bool   `json:"allowed"`
 	Reason        string `json:"reason"`
 	Policy        string `json:"policy,omitempty"`    // of the key, if Statement is not the bucket's
+	Group         string `json:"group,omitempty"`     // through which the key has that policy
 	Statement     int    `json:"statement,omitempty"` // of the policy, from 1
 	ObjectMissing bool   `json:"object_missing,omitempty"`
 }
 
-func (s admin) explain(ctx context.Context, q Question) (Explanation, error) {
+func (s server) explain(ctx context.Context, q Question) (Explanation, error) {
 	explain, err := q.parse()
 	if err != nil {
 		return Explanation{}, err
+	}
+	if q.AccessKey != "" { // an older leader cannot decode it
+		explain.Now = s.Now()
 	}
 	a, err := s.ask(ctx, metadata.Query{Bucket: metadata.BucketRef{Name: q.Bucket}, Explain: &explain})
 	if err != nil {
 		return Explanation{}, err
 	}
 	e := a.Explanation
-	return Explanation{Action: string(e.Action), Allowed: e.Allowed, Reason: e.Reason, Policy: e.Policy, Statement: e.Statement, ObjectMissing: e.Missing}, nil
+	return Explanation{Action: string(e.Action), Allowed: e.Allowed, Reason: e.Reason, Policy: e.Policy, Group: e.Group, Statement: e.Statement, ObjectMissing: e.Missing}, nil
 }
 
 func (q Question) parse() (e metadata.Explain, err error) {
@@ -70,6 +78,7 @@ func (q Question) parse() (e metadata.Explain, err error) {
 		KeyName: q.Key, Action: act, Key: q.Object, Version: metadata.VersionID(q.Version), Address: q.SourceIP, TLS: q.TLS, CannedACL: q.ACL, Referer: q.Referer,
 		Page: metadata.Page{Prefix: q.Prefix, Delimiter: q.Delimiter, Limit: min(max(cmp.Or(q.MaxKeys, metadata.MaxPage), 1), metadata.MaxPage)},
 		Tags: sortedPairs(q.Tags), Claims: sortedPairs(q.Claims), Encryption: q.Encryption,
+		AccessKey: q.AccessKey, IfAbsent: q.IfNoneMatch, RetentionDays: q.RetentionDays,
 	}
 	_, err = s3request.ParseCannedACL(q.ACL)
 	return e, err

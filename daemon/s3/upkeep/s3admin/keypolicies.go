@@ -11,7 +11,7 @@ import (
 	"weedd/volume"
 )
 
-// Show is the action that only returns the policies of a key.
+// Show is the action that only returns a named policy, or the policies of a key.
 const Show Action = "show"
 
 // KeyPolicyChange is the body of a POST to KeyPoliciesPath. Removing a policy that the key lacks changes nothing.
@@ -26,7 +26,7 @@ type KeyPolicyChange struct {
 type KeyPolicies struct {
 	Policies map[string]string `json:"policies"` // all of the key by name, each as it was given
 	Changed  bool              `json:"changed"`
-	Warnings []string          `json:"warnings,omitempty"` // of denials that no request can meet
+	Warnings []string          `json:"warnings,omitempty"` // of what they name to no effect
 }
 
 func (s admin) changeKeyPolicy(ctx context.Context, c KeyPolicyChange) (KeyPolicies, error) {
@@ -75,7 +75,7 @@ func (s admin) policiesOf(ctx context.Context, name string) (KeyPolicies, error)
 	}
 	warnings := metadata.DenialWarnings(name, a.Policies)
 	for _, p := range a.Policies {
-		warnings = append(warnings, policy.PartialDenials(p, metadata.CheckBucketName)...)
+		warnings = append(warnings, policy.Warnings(p, metadata.CheckBucketName)...)
 	}
 	return KeyPolicies{Policies: policies, Warnings: warnings}, err
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"weedd/daemon/s3/access/manage"
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
@@ -57,6 +58,9 @@ type Key struct {
 	Tags          []Tag            `json:"tags,omitempty"`
 
 	OwnerlessBuckets bool `json:"ownerless_buckets,omitempty"` // those that it creates get no owner
+
+	Attached []string `json:"attached,omitempty"` // the names of its named policies
+	Groups   []string `json:"groups,omitempty"`
 }
 
 // Tag is one that IAM has given to a key.
@@ -71,6 +75,7 @@ func keyOf(k *metadata.Key, uses map[string]metadata.LastUse) Key {
 		Name: k.Name, CreateBuckets: k.MayCreate, OwnerlessBuckets: k.OwnerlessBuckets, Rights: map[string]Right{}, Created: k.Created.UTC(),
 		RequestLimit: k.RequestLimit, BucketLimit: k.BucketLimit, AllBuckets: rightTexts[k.AllBuckets], Disabled: k.Disabled,
 		Trust: rulesOf(k.Trust), Admin: k.Admin, AccessKeys: accessKeysOf(k, uses), Policies: k.Policies.Names, Path: k.Path,
+		Attached: k.Attached, Groups: k.Groups,
 	}
 	if !k.Hidden {
 		key.AccessKey = k.AccessKey
@@ -104,6 +109,12 @@ type KeyChange struct {
 	Admin         *bool            `json:"admin,omitempty"`   // only a new key can become one
 
 	OwnerlessBuckets *bool `json:"ownerless_buckets,omitempty"`
+
+	// These name policies and groups. They change in one step with the settings above.
+	Attach []string `json:"attach,omitempty"`
+	Detach []string `json:"detach,omitempty"`
+	Join   []string `json:"join,omitempty"`
+	Leave  []string `json:"leave,omitempty"`
 }
 
 // appliedTo returns old with the settings that c names. Its access key and its secret are those of c.
@@ -126,6 +137,9 @@ func (c KeyChange) appliedTo(old Key) (metadata.Key, error) {
 		Disabled:     *cmp.Or(c.Disabled, &old.Disabled),
 
 		OwnerlessBuckets: *cmp.Or(c.OwnerlessBuckets, &old.OwnerlessBuckets),
+
+		Attached: manage.With(old.Attached, c.Attach, c.Detach),
+		Groups:   manage.With(old.Groups, c.Join, c.Leave),
 	}, err
 }
 
@@ -137,8 +151,9 @@ func (c KeyChange) CheckNew() error {
 
 // ChangedKey is the response to a KeyChange.
 type ChangedKey struct {
-	Key     Key  `json:"key"`
-	Changed bool `json:"changed"`
+	Key      Key      `json:"key"`
+	Changed  bool     `json:"changed"`
+	Warnings []string `json:"warnings,omitempty"` // of what the policy of a new access key names to no effect
 }
 
 // listKeys returns all keys. It fills in their rights from the owners and the grants of all buckets.
@@ -263,6 +278,9 @@ func (s admin) planKey(ctx context.Context, c KeyChange, old Key, isNew bool) ([
 		return nil, err
 	}
 	if err := metadata.CheckKeySettings(next); err != nil { // here too, so that a mistake does not rule out a downgrade
+		return nil, err
+	}
+	if err := s.manager(ctx).CheckExist(ctx, slices.Concat(c.Attach, c.Detach), slices.Concat(c.Join, c.Leave)); err != nil {
 		return nil, err
 	}
 	if isNew {

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"sync"
 	"testing"
+	"time"
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
@@ -93,7 +94,7 @@ func TestALeakedAdminKeyCannotOutrunItsRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	late := admin{overtaken{direct.store, sync.OnceFunc(func() {
-		if _, err := direct.changeAccessKey(t.Context(), AccessKeyChange{Action: Add, Key: "root", AccessKey: "AKthief", Secret: "stolen"}); err != nil {
+		if _, err := (server{direct, Options{Now: time.Now}}).changeAccessKey(t.Context(), AccessKeyChange{Action: Add, Key: "root", AccessKey: "AKthief", Secret: "stolen"}); err != nil {
 			t.Fatal(err)
 		}
 	})}}

@@ -61,6 +61,8 @@ type overview struct {
 	KeyList
 	BucketList
 	TargetList
+	PolicyList
+	GroupList
 }
 
 // list returns what the console shows to an admin.
@@ -69,6 +71,12 @@ func (s server) list(ctx context.Context) (all overview, err error) {
 		return all, err
 	}
 	if all.BucketList, err = s.listBuckets(ctx); err != nil {
+		return all, err
+	}
+	if all.PolicyList, err = s.listPolicies(ctx); err != nil {
+		return all, err
+	}
+	if all.GroupList, err = s.listGroups(ctx); err != nil {
 		return all, err
 	}
 	all.TargetList, err = targets{s.admin, s.Targets}.list(ctx)

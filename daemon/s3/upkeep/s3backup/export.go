@@ -40,12 +40,17 @@ type Exported struct {
 	NewerKeys int `json:"newer_keys,omitempty"`
 	// MarkedBuckets are those of Buckets that are like MinIO, which releases before 0.6.0 cannot restore.
 	MarkedBuckets int `json:"marked_buckets,omitempty"`
+	// NewerRights counts the named policies, groups, keys and buckets' policies that releases before 0.6.0 cannot restore.
+	NewerRights int `json:"newer_rights,omitempty"`
 }
 
 func (e *Exported) count(item metadata.Item) {
 	e.EncryptionKeys.AddBlobs(item.Blobs...)
+	if item.IsNewerThanVersion5() {
+		e.NewerRights++
+	}
 	switch {
-	case item.Mark != nil:
+	case item.Mark != nil, item.NamedPolicy != nil, item.Group != nil:
 	case item.Key != nil:
 		e.Keys++
 		e.EncryptionKeys.AddSecrets(item.Key)

@@ -19,11 +19,14 @@ const (
 	keyKind  = "key"
 	// newerKeyKind is for a key that releases before 0.5.0 would restore without its denials, or with a secret that was
 	// revoked. They skip this kind.
-	newerKeyKind = "key2"
-	targetKind   = "target"
-	bucketKind   = "bucket"
-	objectKind   = "object"
-	partKind     = "part"
+	newerKeyKind   = "key2"
+	sharingKeyKind = "key3" // likewise for releases before 0.6.0
+	policyKind     = "policy"
+	groupKind      = "group"
+	targetKind     = "target"
+	bucketKind     = "bucket"
+	objectKind     = "object"
+	partKind       = "part"
 )
 
 type markLine struct {
@@ -54,6 +57,10 @@ type keyLine struct {
 	Policies []pair      `json:"policies,omitempty"` // names and texts
 
 	OwnerlessBuckets bool `json:"ownerless_buckets,omitempty"`
+
+	// Only a line of sharingKeyKind has these, and access keys with terms.
+	Attached []string `json:"attached,omitempty"`
+	Groups   []string `json:"groups,omitempty"`
 }
 
 type accessKey struct {
@@ -62,6 +69,7 @@ type accessKey struct {
 	Sealed   seal.Secret `json:"sealed_secret,omitempty"` // in place of Secret
 	Inactive bool        `json:"inactive,omitempty"`
 	Created  time.Time   `json:"created"`
+	Terms    terms       `json:"terms,omitzero"`
 }
 
 type trustRule struct {

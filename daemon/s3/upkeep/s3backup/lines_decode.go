@@ -13,7 +13,7 @@ import (
 )
 
 // MetadataDecoder turns the lines of a MetadataEncoder into items again. Those lack the serials of keys, the ids of targets,
-// whether a policy is public, and the content ids and times of parts. The zero value is ready to use.
+// the revisions of named policies and groups, whether a policy is public, and the content ids and times of parts. The zero value is ready to use.
 type MetadataDecoder struct {
 	bucket   string
 	skipping bool
@@ -36,8 +36,12 @@ func (d *MetadataDecoder) Decode(kind string, value []byte) (item *metadata.Item
 		item, err = decodeLine(value, d.beginObject)
 	case kind == bucketKind:
 		item, err = decodeLine(value, d.beginBucket)
-	case kind == keyKind, kind == newerKeyKind:
+	case kind == keyKind, kind == newerKeyKind, kind == sharingKeyKind:
 		item, err = decodeLine(value, decodeKey)
+	case kind == policyKind:
+		item, err = decodeLine(value, decodePolicy)
+	case kind == groupKind:
+		item, err = decodeLine(value, decodeGroup)
 	case kind == targetKind:
 		item, err = decodeLine(value, decodeTarget)
 	case kind == markKind:
@@ -64,15 +68,15 @@ func decodeKey(k *keyLine) (*metadata.Item, error) {
 		Name: k.Name, AccessKey: k.AccessKey, Secret: k.Secret, MayCreate: k.MayCreate, Created: k.Created, RequestLimit: k.RequestLimit,
 		Disabled: k.Disabled, AllBuckets: rights.Right(k.AllBuckets), BucketLimit: k.BucketLimit, Sealed: k.Sealed, Trust: convert(k.Trust, decodeTrustRule),
 		Admin: k.Admin, Path: string(k.Path), Tags: decodePairs(k.Tags), Hidden: k.Hidden, Inactive: k.Inactive, Further: convert(k.Further, decodeAccessKey),
-		OwnerlessBuckets: k.OwnerlessBuckets,
+		OwnerlessBuckets: k.OwnerlessBuckets, Attached: k.Attached, Groups: k.Groups,
 	}
-	policies := convert(k.Policies, func(p pair) metadata.KeyPolicy { return metadata.KeyPolicy{Name: string(p[0]), Text: string(p[1])} })
+	policies := decodePolicies(k.Policies)
 	key.Policies.Names = convert(policies, func(p metadata.KeyPolicy) string { return p.Name })
 	return &metadata.Item{Key: key, Policies: policies}, nil
 }
 
 func decodeAccessKey(a accessKey) metadata.AccessKey {
-	return metadata.AccessKey{ID: a.ID, Secret: a.Secret, Sealed: a.Sealed, Inactive: a.Inactive, Created: a.Created}
+	return metadata.AccessKey{ID: a.ID, Secret: a.Secret, Sealed: a.Sealed, Inactive: a.Inactive, Created: a.Created, Terms: metadata.Terms(a.Terms)}
 }
 
 func decodeTarget(t *targetLine) (*metadata.Item, error) {

@@ -28,6 +28,12 @@ func (e *MetadataEncoder) Encode(item metadata.Item) error {
 	switch {
 	case item.Mark != nil:
 		return e.writeLine(markKind, markLine{*item.Mark})
+	case item.NamedPolicy != nil:
+		return e.writeLine(policyKind, encodePolicy(item.NamedPolicy))
+	case item.Group != nil:
+		return e.writeLine(groupKind, encodeGroup(item.Group))
+	case item.Key != nil && item.IsNewerThanVersion5():
+		return e.writeLine(sharingKeyKind, encodeKey(item.Key, item.Policies))
 	case item.Key != nil && item.Key.IsNewerThanVersion4():
 		return e.writeLine(newerKeyKind, encodeKey(item.Key, item.Policies))
 	case item.Key != nil:
@@ -78,12 +84,12 @@ func encodeKey(k *metadata.Key, policies []metadata.KeyPolicy) keyLine {
 		Name: k.Name, AccessKey: k.AccessKey, Secret: k.Secret, MayCreate: k.MayCreate, Created: k.Created, RequestLimit: k.RequestLimit,
 		Disabled: k.Disabled, AllBuckets: right(k.AllBuckets), BucketLimit: k.BucketLimit, Sealed: k.Sealed, Trust: convert(k.Trust, encodeTrustRule),
 		Admin: k.Admin, Path: text(k.Path), Tags: encodePairs(k.Tags), Hidden: k.Hidden, Inactive: k.Inactive, OwnerlessBuckets: k.OwnerlessBuckets,
-		Further: convert(k.Further, encodeAccessKey), Policies: convert(policies, func(p metadata.KeyPolicy) pair { return pair{text(p.Name), text(p.Text)} }),
+		Further: convert(k.Further, encodeAccessKey), Policies: encodePolicies(policies), Attached: k.Attached, Groups: k.Groups,
 	}
 }
 
 func encodeAccessKey(a metadata.AccessKey) accessKey {
-	return accessKey{ID: a.ID, Secret: a.Secret, Sealed: a.Sealed, Inactive: a.Inactive, Created: a.Created}
+	return accessKey{ID: a.ID, Secret: a.Secret, Sealed: a.Sealed, Inactive: a.Inactive, Created: a.Created, Terms: terms(a.Terms)}
 }
 
 func encodeTrustRule(r metadata.TrustRule) trustRule {

@@ -81,6 +81,18 @@ func golden() []metadata.Item {
 			Policies: metadata.PolicyBrief{Names: []string{"own"}},
 		}},
 		{Key: &metadata.Key{Name: "creator", Created: at, OwnerlessBuckets: true}},
+		// Format 6 has added these kinds.
+		{NamedPolicy: &metadata.NamedPolicy{
+			Name: "p", Text: "{ }", Original: "{}", Path: "/a/", Description: "d", Tags: pairs("a", "b"), Imported: metadata.Imported{Source: "s", Name: "n", Digest: "01"}, Created: at,
+		}},
+		{Group: &metadata.Group{
+			Name: "g", Attached: []string{"p"}, Policies: []metadata.KeyPolicy{{Name: "own", Text: "{ }"}}, Disabled: true, Path: "/a/",
+			Imported: metadata.Imported{Source: "s", Name: "n", Digest: "01"}, Created: at,
+		}},
+		{Key: &metadata.Key{Name: "member", Created: at, Attached: []string{"p"}, Groups: []string{"g"}}},
+		{Key: &metadata.Key{Name: "lender", Created: at, Further: []metadata.AccessKey{{
+			ID: "AK3", Created: at, Terms: metadata.Terms{Expires: at, Policy: "{ }", Original: "{}", ServiceAccount: true, Title: "t", Description: "d"},
+		}}}},
 	}
 }
 
@@ -142,7 +154,8 @@ func TestAPrivateKeyInAnAuthorityIsNeitherSavedNorRestored(t *testing.T) {
 // A field that the metadata gets must reach the backup, or be listed as one that a restore makes anew.
 func TestTheFormatKnowsEveryFieldOfTheMetadata(t *testing.T) {
 	for value, want := range map[any]int{
-		(*metadata.Item)(nil): 7, (*metadata.Key)(nil): 21, (*metadata.AccessKey)(nil): 6, (*metadata.Bucket)(nil): 27, (*s3rules.CORSRule)(nil): 6, (*metadata.Target)(nil): 22, (*metadata.NotificationRule)(nil): 8,
+		(*metadata.NamedPolicy)(nil): 12, (*metadata.Group)(nil): 9,
+		(*metadata.Item)(nil): 9, (*metadata.Key)(nil): 24, (*metadata.AccessKey)(nil): 7, (*metadata.Bucket)(nil): 27, (*s3rules.CORSRule)(nil): 6, (*metadata.Target)(nil): 22, (*metadata.NotificationRule)(nil): 8,
 		(*metadata.Object)(nil): 16, (*metadata.Meta)(nil): 5, (*metadata.Part)(nil): 7, (*metadata.Lock)(nil): 2, (*s3rules.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {

@@ -20,8 +20,8 @@ func newExplainCommand() *cobra.Command {
 		Use:   "explain ACTION BUCKET[/OBJECT]",
 		Short: "Explain why a request to S3 is allowed or denied",
 		Long: `Say whether a key may perform an action, and what decides that: a right of the
-key, an ACL, or a statement in a policy of the key or of the bucket. The answer comes
-from the same code that checks real requests. Nothing is changed.
+key, an ACL, or a statement in a policy of the key, of its group or of the bucket. The answer
+comes from the same code that checks real requests. Nothing is changed.
 
 ACTION is an action as in a bucket policy, such as GetObject, PutObject, DeleteObject or
 ListBucket. Some requests need several: an upload with tags also needs PutObjectTagging.
@@ -96,6 +96,9 @@ Exit codes: 0 if the action is allowed, 1 if it is denied or the question was re
 func addQuestionFlags(cmd *cobra.Command, q *s3admin.Question) {
 	f := cmd.Flags()
 	f.StringVar(&q.Key, "key", "", "name of the key that signs the request")
+	f.StringVar(&q.AccessKey, "access-key", "", "the key's access key that signs, if it has an end or a policy")
+	f.BoolVar(&q.IfNoneMatch, "if-none-match", false, "the request writes only if the object is missing")
+	f.Int64Var(&q.RetentionDays, "retention-days", 0, "`days` of the retention that the request sets")
 	f.StringVar(&q.Version, "version-id", "", "version of the object that the request names")
 	f.StringVar(&q.SourceIP, "source-ip", "", "IP address from which the request comes")
 	f.BoolVar(&q.TLS, "tls", false, "the request comes over TLS")

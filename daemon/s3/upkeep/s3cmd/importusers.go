@@ -255,17 +255,23 @@ func (r *importReport) addUserSections(b *strings.Builder) {
 
 var plannedOutcomes = map[string]string{minioiam.Added: "to add", minioiam.Updated: "to update"}
 
-// userLines returns the keys by their outcome, and then all notes.
+// userLines returns the keys, policies and groups by their outcome, and then all notes.
 func userLines(users *minioiam.Result, dryRun bool) (lines []string) {
 	keys, notes := map[string][]string{}, slices.Clone(users.Notes)
+	add := func(kind, heading string, report minioiam.Key) {
+		if planned := plannedOutcomes[report.Outcome]; dryRun && planned != "" {
+			report.Outcome = planned
+		}
+		keys[heading+report.Outcome] = append(keys[heading+report.Outcome], report.Name)
+		for _, note := range report.Notes {
+			notes = append(notes, kind+" "+report.Name+": "+note)
+		}
+	}
 	for _, key := range users.Keys {
-		if planned := plannedOutcomes[key.Outcome]; dryRun && planned != "" {
-			key.Outcome = planned
-		}
-		keys[key.Outcome] = append(keys[key.Outcome], key.Name)
-		for _, note := range key.Notes {
-			notes = append(notes, "key "+key.Name+": "+note)
-		}
+		add("key", "", key)
+	}
+	for kind, report := range users.Shared {
+		add(kind, kind+" ", report)
 	}
 	for _, outcome := range slices.Sorted(maps.Keys(keys)) {
 		lines = append(lines, outcome+": "+strings.Join(keys[outcome], ", "))

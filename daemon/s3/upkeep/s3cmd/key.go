@@ -142,6 +142,12 @@ func adminAndPolicyLines(keys []s3admin.Key) (lines string) {
 		if len(k.Policies) > 0 {
 			lines += fmt.Sprintf("key %s has the policies: %s\n", k.Name, strings.Join(k.Policies, ", "))
 		}
+		if len(k.Attached) > 0 {
+			lines += fmt.Sprintf("key %s has the named policies: %s\n", k.Name, strings.Join(k.Attached, ", "))
+		}
+		if len(k.Groups) > 0 {
+			lines += fmt.Sprintf("key %s is in the groups: %s\n", k.Name, strings.Join(k.Groups, ", "))
+		}
 	}
 	return lines
 }
@@ -197,6 +203,8 @@ type keyOptions struct {
 	ownerlessBuckets          bool
 	requestLimit, bucketLimit int
 	buckets                   map[s3admin.Right]*[]string
+
+	attach, detach, join, leave []string
 }
 
 // changingKey gives cmd the flags and the work of an action.
@@ -218,7 +226,11 @@ func changingKey(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	for _, right := range []s3admin.Right{s3admin.Read, s3admin.Write, s3admin.Own} {
 		o.buckets[right] = f.StringSlice(string(right), nil, fmt.Sprintf("`buckets` on which the key gets the right %s", right))
 	}
+	f.StringSliceVar(&o.attach, "attach", nil, "named `policies` that the key gets")
+	f.StringSliceVar(&o.join, "join", nil, "`groups` that the key joins")
 	if action == s3admin.Set {
+		f.StringSliceVar(&o.detach, "detach", nil, "named `policies` that the key loses")
+		f.StringSliceVar(&o.leave, "leave", nil, "`groups` that the key leaves")
 		o.buckets[s3admin.None] = f.StringSlice("none", nil, "`buckets` on which the key loses its right")
 		f.BoolVar(&o.rotate, "rotate", false, "replace all access keys of the key by a new one, and print it with its secret")
 	} else {
@@ -320,6 +332,7 @@ func (o *keyOptions) change(cmd *cobra.Command, name string) (c s3admin.KeyChang
 	c.CreateBuckets, c.RequestLimit = ifGiven(cmd, "create-buckets", o.createBuckets), ifGiven(cmd, "request-limit", o.requestLimit)
 	c.BucketLimit, c.AllBuckets = ifGiven(cmd, "bucket-limit", o.bucketLimit), s3admin.Right(o.allBuckets)
 	c.OwnerlessBuckets = ifGiven(cmd, "ownerless-buckets", o.ownerlessBuckets)
+	c.Attach, c.Detach, c.Join, c.Leave = o.attach, o.detach, o.join, o.leave
 	for right, buckets := range o.buckets {
 		for _, b := range *buckets {
 			if err := addRight(c.Rights, b, right); err != nil {
@@ -328,7 +341,7 @@ func (o *keyOptions) change(cmd *cobra.Command, name string) (c s3admin.KeyChang
 		}
 	}
 	if o.action == s3admin.Set && c.Secret == "" && c.Admin == nil && c.CreateBuckets == nil && c.OwnerlessBuckets == nil &&
-		c.RequestLimit == nil && c.BucketLimit == nil && c.AllBuckets == "" && len(c.Rights) == 0 {
+		c.RequestLimit == nil && c.BucketLimit == nil && c.AllBuckets == "" && len(c.Rights)+len(c.Attach)+len(c.Detach)+len(c.Join)+len(c.Leave) == 0 {
 		return c, command.UsageError("nothing to change; see weedd s3 key set --help")
 	}
 	return c, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/cli/command"
+	"weedd/daemon/config"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/s3admin"
 )
@@ -16,8 +17,8 @@ import (
 func newKeyAccessCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "access",
-		Short: "Change a key's secret without a gap",
-		Long: `A key can have up to 20 access keys, each with its own secret, and all with the key's rights.
+		Short: "Change a secret without a gap, or add one that expires",
+		Long: `A key can have up to 20 access keys, each with its own secret, and none with more than the key's rights.
 To change a secret, add an access key and give it to the clients. Once the list shows that
 the old one is no longer used, deactivate or remove it.`,
 		Example: `  weedd s3 key access add app
@@ -78,15 +79,21 @@ type addedAccessKey struct {
 func newAccessAddCommand() *cobra.Command {
 	var o common
 	var own ownSecret
+	var expires, policyFile string
 	cmd := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Give a key a further access key",
 		Long: `Give a key a further access key, and print it with its secret, as export lines for a shell.
 The secret is never shown again. The key's other access keys go on working.
 
+--expires ends the access key, with its sessions and its presigned URLs. --policy narrows it:
+it may do only what both that policy and the key allow, and begins no session. Neither can be
+changed later, and such an access key is never an admin.
+
 To choose the access key and its secret yourself, give --access-key and --secret-file. No
-secret is printed then, and you can safely repeat the command.` + adminHelp,
+secret is printed then, and you can safely repeat the command, if an end is given as a date.` + adminHelp,
 		Example: `  weedd s3 key access add app
+  weedd s3 key access add app --expires 30d --policy upload-only.json
   weedd s3 key access add app --access-key APP02 --secret-file app.secret`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, err := own.read()
@@ -99,9 +106,13 @@ secret is printed then, and you can safely repeat the command.` + adminHelp,
 			}
 			done := addedAccessKey{AccessKey: a.ID}
 			change := s3admin.AccessKeyChange{Action: s3admin.Add, Key: args[0], AccessKey: a.ID, Secret: a.Secret}
+			if err := readTerms(cmd, expires, policyFile, &change); err != nil {
+				return err
+			}
 			if err := o.post(cmd, s3admin.AccessKeysPath, change, &done.ChangedKey); err != nil {
 				return err
 			}
+			printWarnings(cmd, done.Warnings)
 			if isDrawn {
 				done.Secret, done.Changed = a.Secret, true // also if an earlier attempt, whose answer was lost, has added it
 				return o.printSecret(cmd, done, fmt.Sprintf("key %s got a further access key", args[0]), a)
@@ -114,7 +125,35 @@ secret is printed then, and you can safely repeat the command.` + adminHelp,
 	}
 	o.addFlags(cmd)
 	own.addFlags(cmd)
+	cmd.Flags().StringVar(&expires, "expires", "", "`end` of the access key: a duration such as 30d, or a time such as 2030-01-31 or 2030-01-31T18:00:00+01:00; UTC by default")
+	cmd.Flags().StringVar(&policyFile, "policy", "", "`file` with a policy that narrows the access key")
 	return cmd
+}
+
+// readTerms gives a new access key the end and the policy of the flags. An empty value is refused, since an unset
+// variable of a script would otherwise make an access key without any limit.
+func readTerms(cmd *cobra.Command, expires, policyFile string, change *s3admin.AccessKeyChange) (err error) {
+	if cmd.Flags().Changed("expires") {
+		if change.Expires, err = parseEnd(expires, time.Now()); err != nil {
+			return err
+		}
+	}
+	if cmd.Flags().Changed("policy") {
+		change.Policy, err = readPolicy(policyFile, cmd.InOrStdin())
+	}
+	return err
+}
+
+func parseEnd(text string, now time.Time) (time.Time, error) {
+	for _, layout := range []string{time.RFC3339, time.DateOnly, "2006-01-02T15:04", "2006-01-02 15:04", "2006-01-02T15:04:05", time.DateTime} {
+		if end, err := time.Parse(layout, text); err == nil && !end.IsZero() {
+			return end, nil
+		}
+	}
+	if d, err := config.ParseDuration(text); err == nil && d > 0 {
+		return now.Add(d).Truncate(time.Second), nil
+	}
+	return time.Time{}, command.UsageError("--expires: %q is neither a duration such as 30d, nor a time such as 2030-01-31", text)
 }
 
 func newAccessListCommand() *cobra.Command {
@@ -152,20 +191,35 @@ const minuteInUTC = "2006-01-02 15:04 UTC"
 func accessKeyTable(list s3admin.KeyList) string {
 	var b strings.Builder
 	table := command.NewTable(&b)
+	var terms string
 	fmt.Fprintln(table, "KEY\tACCESS KEY\tSTATE\tCREATED\tLAST USED")
 	for _, k := range list.Keys {
 		for _, a := range accessKeysOf(k) {
 			state := "active"
-			if !a.Active {
+			switch {
+			case !a.Expires.IsZero() && a.Expires.Before(time.Now()):
+				state = "expired"
+			case !a.Active:
 				state = "inactive"
-			} else if k.Disabled {
+			case k.Disabled:
 				state = "disabled"
 			}
+			terms += termLines(a)
 			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", k.Name, a.ID, state, a.Created.Format(time.DateOnly), describeLastUse(a))
 		}
 	}
 	table.Flush()
-	return b.String()
+	return b.String() + terms
+}
+
+func termLines(a s3admin.AccessKey) (lines string) {
+	if !a.Expires.IsZero() {
+		lines += fmt.Sprintf("access key %s is valid until %s\n", a.ID, a.Expires.UTC().Format(minuteInUTC))
+	}
+	if a.Policy != "" {
+		lines += fmt.Sprintf("access key %s is narrowed by a policy, which --json shows\n", a.ID)
+	}
+	return lines
 }
 
 func accessKeysOf(k s3admin.Key) []s3admin.AccessKey {

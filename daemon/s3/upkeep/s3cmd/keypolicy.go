@@ -21,7 +21,7 @@ func newKeyPolicyCommand() *cobra.Command {
 		Short: "Put, show, list and remove the policies of a key",
 		Long: `Manage the policies of a key. They are written like those of a user at Amazon, and allow or
 deny actions in any bucket. A denial beats every right of the key. weedd s3 explain says
-which statement decides a request.`,
+which statement decides a request. For a policy that several keys share, see weedd s3 policy.`,
 		Example: `  weedd s3 key policy put app read-only read-only.json
   weedd s3 key policy list app`,
 	}
@@ -75,9 +75,7 @@ func withKeyPolicies(action s3admin.Action, describe func(s3admin.KeyPolicyChang
 		if err := o.post(cmd, s3admin.KeyPoliciesPath, change, &done); err != nil {
 			return err
 		}
-		for _, warning := range done.Warnings {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
-		}
+		printWarnings(cmd, done.Warnings)
 		text, err := describe(change, done)
 		if err != nil {
 			return command.WithExitCode(command.ExitProblems, err)

@@ -36,7 +36,7 @@ its configuration.`,
   # create a key that may only read that bucket:
   weedd s3 key add viewer --read photos --create-buckets=false`,
 	}
-	cmd.AddCommand(newKeyCommand(), newBucketCommand(), newExplainCommand(), newCheckCommand(), newSalvageCommand(), newCompactCommand(),
+	cmd.AddCommand(newKeyCommand(), newPolicyCommand(), newGroupCommand(), newBucketCommand(), newExplainCommand(), newCheckCommand(), newSalvageCommand(), newCompactCommand(),
 		newLifecycleCommand(), newRewindCommand(), newResetTimeCommand(), newReplicaCommand(), newEncryptionCommand(), newTargetCommand(), newWatchCommand(),
 		newImportCommand())
 	return cmd
@@ -106,19 +106,21 @@ func outcome(kind, name string, action s3admin.Action, changed bool) string {
 	return fmt.Sprintf("%s %s %s\n", kind, name, what)
 }
 
-// maxRightsShown bounds one cell of a table. --json has all rights.
-const maxRightsShown = 8
-
 func describeRights(rights map[string]s3admin.Right) string {
 	var each []string
 	for _, name := range slices.Sorted(maps.Keys(rights)) {
-		if len(each) == maxRightsShown {
-			each = append(each, fmt.Sprintf("and %d more", len(rights)-maxRightsShown))
-			break
-		}
 		each = append(each, fmt.Sprintf("%s (%s)", name, rights[name]))
 	}
-	return command.OrDash(strings.Join(each, ", "))
+	return describeNames(each)
+}
+
+// describeNames fills one cell of a table. --json has all names.
+func describeNames(names []string) string {
+	const maxShown = 8
+	if len(names) > maxShown {
+		names = append(names[:maxShown:maxShown], fmt.Sprintf("and %d more", len(names)-maxShown))
+	}
+	return command.OrDash(strings.Join(names, ", "))
 }
 
 // ifGiven returns the value of a flag, or nil if the command line lacks the flag.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/daemon/s3/access/miniopolicy"
 	"weedd/daemon/s3/access/policy"
-	"weedd/daemon/s3/upkeep/s3import/minioiam"
 )
 
 // takePolicy takes each statement wholly, or not at all. If a denial cannot come, no allowance does.
@@ -58,8 +58,8 @@ func (s *settings) takePolicy(document []byte) (bool, error) {
 
 // noteNewAccess says where the same policy may admit more here than at the source.
 func (s *settings) noteNewAccess(allows bool) {
-	if minioiam.DependsOnConnection(s.Policy) {
-		s.note("It %s", minioiam.ProxyWarning)
+	if miniopolicy.DependsOnConnection(s.Policy) {
+		s.note("It %s", miniopolicy.ProxyWarning)
 	}
 	if s.isMinIO && allows {
 		s.note("What it allows to everybody, weedd also allows to all keys. MinIO allows it only to anonymous requests. " +
@@ -137,7 +137,7 @@ func (s *settings) widen(text json.RawMessage, denial policy.Statement) (json.Ra
 		add("Resource", "arn:aws:s3:::"+s.Name)
 	}
 	for _, pattern := range denial.Resources.Members {
-		if !denial.Resources.Not && minioiam.AlsoMatchesFolder(pattern) {
+		if !denial.Resources.Not && miniopolicy.AlsoMatchesFolder(pattern) {
 			add("Resource", "arn:aws:s3:::"+pattern+"/")
 		}
 	}

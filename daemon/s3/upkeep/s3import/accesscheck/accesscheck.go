@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"weedd/daemon/s3/access/miniopolicy"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
 	"weedd/daemon/s3/upkeep/s3import"
-	"weedd/daemon/s3/upkeep/s3import/minioiam"
 	"weedd/volume"
 )
 
@@ -146,7 +146,7 @@ func (c Comparison) causeOfNewAccess(ctx context.Context, who *caller, bucket *m
 	switch {
 	case who.isChangedFor(bucket.Name):
 		return "the key is enabled only in weedd, or has other rights there", nil
-	case who.ID == "" && minioiam.DependsOnConnection(bucket.Policy), who.dependsOnConnection():
+	case who.ID == "" && miniopolicy.DependsOnConnection(bucket.Policy), who.dependsOnConnection():
 		return "a policy tests the address or TLS, and this host reaches the two stores in different ways", nil
 	}
 	return "", nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"weedd/cluster"
+	"weedd/daemon/s3/access/miniopolicy"
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3error"
@@ -82,11 +83,11 @@ func (who *caller) isChangedFor(bucket string) bool {
 		return false
 	}
 	hasRight := key.AllBuckets != rights.None || who.stored.Rights[bucket] != rights.None
-	return hasRight || key.Disabled != who.planned.Key.Disabled || !slices.Equal(who.stored.Policies, who.planned.Policies)
+	return hasRight || key.Disabled != who.planned.Key.Disabled || !slices.Equal(who.stored.Policies, who.planned.Policies) && !minioiam.IsUnedited(who.stored)
 }
 
 func (who *caller) dependsOnConnection() bool {
-	return slices.ContainsFunc(who.planned.Policies, func(p metadata.KeyPolicy) bool { return minioiam.DependsOnConnection(p.Text) })
+	return slices.ContainsFunc(who.planned.Policies, func(p metadata.KeyPolicy) bool { return miniopolicy.DependsOnConnection(p.Text) })
 }
 
 // bucketsAmong returns the buckets that a caller visits. Those that its policies name come first.

@@ -26,20 +26,35 @@ const (
 
 // Result says what has become of an export, or in a dry run what would. It has no secret.
 type Result struct {
-	Keys  []Key    `json:"keys"`
-	Notes []string `json:"notes"` // sentences that are about no single key
+	Keys     []Key    `json:"keys"`
+	Policies []Key    `json:"policies,omitempty"` // the named ones, without those that are built in
+	Groups   []Key    `json:"groups,omitempty"`
+	Notes    []string `json:"notes"` // sentences that are about no single key
 
 	changed []string // the names of the keys that were added, updated or disabled
 }
 
-// Key says what has become of one user or service account.
+// Key says what has become of one user or service account, or of a policy or a group.
 type Key struct {
 	Name    string   `json:"name"`
 	Outcome string   `json:"outcome"`
 	Notes   []string `json:"notes,omitempty"` // sentences
 }
 
-// Problems counts the keys that need the operator.
+// Shared yields the reports of the policies and the groups, each with the word for its kind.
+func (r Result) Shared(yield func(kind string, report Key) bool) {
+	for i, report := range slices.Concat(r.Policies, r.Groups) {
+		kind := "policy"
+		if i >= len(r.Policies) {
+			kind = "group"
+		}
+		if !yield(kind, report) {
+			return
+		}
+	}
+}
+
+// Problems counts the keys, policies and groups that need the operator.
 func (r Result) Problems() int { return len(r.Unmatched()) }
 
 // Unmatched names the keys that differ from the export until the operator acts, and says what to do.
@@ -50,6 +65,11 @@ func (r Result) Unmatched() (sentences []string) {
 			sentences = append(sentences, fmt.Sprintf("key %s waits for a review; an import with the users says why, and what to do", k.Name))
 		case Exists, Refused:
 			sentences = append(sentences, fmt.Sprintf("key %s: %s", k.Name, strings.Join(k.Notes, " ")))
+		}
+	}
+	for kind, report := range r.Shared {
+		if report.Outcome == Exists {
+			sentences = append(sentences, fmt.Sprintf("%s %s: %s", kind, report.Name, strings.Join(report.Notes, " ")))
 		}
 	}
 	return sentences
@@ -67,6 +87,11 @@ func (r Result) Changes() (sentences []string) {
 			sentences = append(sentences, fmt.Sprintf("key %s is new or has changed at the source", k.Name))
 		}
 	}
+	for kind, report := range r.Shared {
+		if report.Outcome == Added || report.Outcome == Updated {
+			sentences = append(sentences, fmt.Sprintf("%s %s is new or has changed at the source", kind, report.Name))
+		}
+	}
 	return sentences
 }
 
@@ -80,19 +105,34 @@ type Options struct {
 	ReviewsLate bool
 }
 
-// Apply adds the keys that are missing, each in one step. It is safe to repeat. store must have an admin's rights.
+// Apply adds the policies, groups and keys that are missing, each in one step. It is safe to repeat. store must have an admin's rights.
 func (e *Export) Apply(ctx context.Context, store metadata.Store, o Options) (Result, error) {
 	r := run{Options: o, store: store, present: map[string]metadata.Key{}, holders: map[string]string{}}
-	r.result = Result{Keys: append([]Key{}, e.refused...), Notes: slices.Compact(slices.Sorted(slices.Values(e.notes)))}
-	err := r.readKeys(ctx)
-	if err == nil {
-		err = r.readBuckets(ctx)
-	}
-	if err == nil {
-		err = r.applyAll(ctx, e.keys)
-	}
+	err := r.apply(ctx, e)
 	slices.SortStableFunc(r.result.Keys, func(a, b Key) int { return strings.Compare(a.Name, b.Name) })
 	return r.result, err
+}
+
+func (r *run) apply(ctx context.Context, e *Export) error {
+	if err := r.readKeys(ctx); err != nil {
+		return err
+	}
+	if err := r.readBuckets(ctx); err != nil {
+		return err
+	}
+	names, err := r.readNaming(ctx, e.keys)
+	if err != nil {
+		return err
+	}
+	e = translate(e.assets, names)
+	r.result.Keys = append([]Key{}, e.refused...)
+	r.result.Notes = append(slices.Compact(slices.Sorted(slices.Values(e.notes))), r.result.Notes...)
+	if e.shared != nil {
+		if err := r.applyShared(ctx, e.shared); err != nil {
+			return err
+		}
+	}
+	return r.applyAll(ctx, e.keys)
 }
 
 // run is one call of Apply.
@@ -103,6 +143,7 @@ type run struct {
 	holders      map[string]string       // the name of the key of each access key
 	isOnlySource bool                    // buckets have come from Source, and from no other
 	hasFinished  bool                    // the import of one of them is finished
+	shared       storedShared
 	result       Result
 }
 
@@ -164,7 +205,7 @@ func (r *run) applyAll(ctx context.Context, keys []plannedKey) error {
 		}
 	}
 	for _, planned := range keys {
-		key, err := r.apply(ctx, planned)
+		key, err := r.applyKey(ctx, planned)
 		if err != nil {
 			return fmt.Errorf("add key %s: %w", planned.Key.Name, err)
 		}
@@ -212,7 +253,7 @@ func (r *run) hasArrived(ctx context.Context, key metadata.Key, refusal error) b
 	return err == nil && stored.HasSettingsOf(&key)
 }
 
-func (r *run) apply(ctx context.Context, planned plannedKey) (Key, error) {
+func (r *run) applyKey(ctx context.Context, planned plannedKey) (Key, error) {
 	name := planned.Key.Name
 	for _, a := range planned.Key.AllAccessKeys() {
 		if other := r.holders[a.ID]; other != "" && other != name {
@@ -221,8 +262,11 @@ func (r *run) apply(ctx context.Context, planned plannedKey) (Key, error) {
 		}
 	}
 	stored, exists := r.present[name]
-	if tagOf(stored, stateTag) == lateReview || !exists && r.ReviewsLate && r.hasFinished {
-		planned = planned.asLate()
+	switch state := tagOf(stored, stateTag); {
+	case state == lateReview, !exists && r.ReviewsLate && r.hasFinished:
+		planned = planned.inReview(lateReview, "weedd lacked it after a finish, so it may have been removed here on purpose")
+	case state == staleReview, !exists && r.shared.hasStale(planned.Key.Attached, planned.Key.Groups):
+		planned = planned.inReview(staleReview, "It came while one of its policies or groups differed from the source's")
 	}
 	if exists {
 		return r.update(ctx, planned)
@@ -237,13 +281,13 @@ func (r *run) apply(ctx context.Context, planned plannedKey) (Key, error) {
 	return planned.reportAs(Added), err
 }
 
-// asLate returns the plan for a key that weedd lacks after a finish. One that is disabled anyway stays as it is.
-func (p plannedKey) asLate() plannedKey {
+// inReview returns the plan for a key that needs a review for a reason in the store. One that is disabled anyway stays as it is.
+func (p plannedKey) inReview(state, reason string) plannedKey {
 	if p.state != enabled {
 		return p
 	}
-	p.state, p.Key.Disabled = lateReview, true
-	p.notes = append(slices.Clone(p.notes), "weedd lacked it after a finish, so it may have been removed here on purpose, and is disabled for review. "+
+	p.state, p.Key.Disabled = state, true
+	p.notes = append(slices.Clone(p.notes), reason+", and is disabled for review. "+
 		"If its secrets are to work: weedd s3 key enable "+p.Key.Name, "If not, disable it at MinIO too, and repeat the import with --users.")
 	return p
 }
@@ -300,7 +344,9 @@ func (r *run) difference(ctx context.Context, stored storedKey, planned plannedK
 
 // hasAccessKeys reports whether a stored key has exactly these. It asks for secrets only if all else agrees, since the masters record that.
 func (r *run) hasAccessKeys(ctx context.Context, stored *metadata.Key, want []metadata.AccessKey) (bool, error) {
-	if !slices.EqualFunc(stored.AccessKeys(), want, func(a, b metadata.AccessKey) bool { return a.ID == b.ID && a.Inactive == b.Inactive }) {
+	if !slices.EqualFunc(stored.AccessKeys(), want, func(a, b metadata.AccessKey) bool {
+		return a.ID == b.ID && a.Inactive == b.Inactive && a.Terms.Equal(b.Terms)
+	}) {
 		return false, nil
 	}
 	for _, a := range want {

@@ -1,4 +1,4 @@
-// Package minioiam turns MinIO's export of its users into keys that have no more rights than these had.
+// Package minioiam turns MinIO's export of its users into keys, named policies and groups that give no more rights than these had.
 package minioiam
 
 import (
@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"weedd/daemon/s3/access/miniopolicy"
 	"weedd/daemon/s3/metadata"
 )
 
@@ -18,7 +19,7 @@ const maxSize = 64 << 20
 
 // assets is what mc admin cluster iam export writes. All maps are by name.
 type assets struct {
-	policies map[string]document
+	policies map[string]miniopolicy.Document
 	users    map[string]user
 	groups   map[string]group
 	accounts map[string]serviceAccount
@@ -26,12 +27,8 @@ type assets struct {
 	userPolicies, groupPolicies map[string]mapping
 	stsUsers, stsGroups         map[string]mapping // of LDAP and OpenID Connect
 
-	written time.Time
-}
-
-type document struct {
-	Version   string
-	Statement []json.RawMessage
+	written     time.Time
+	memberships map[string][]string // see groupsOf
 }
 
 type user struct{ SecretKey, Status string }
@@ -47,9 +44,10 @@ type mapping struct {
 
 type serviceAccount struct {
 	Parent, SecretKey, Status string
+	Name, Description         string
 	Groups                    []string
 	Claims                    map[string]any // nil before 2024-09-22
-	SessionPolicy             *document
+	SessionPolicy             *miniopolicy.Document
 	Expiration                *time.Time // never is the year 1 or 1970; nil if it is not known
 }
 
@@ -63,7 +61,7 @@ func Read(path string) (*Export, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is no usable export of MinIO's users: %w; make one with: mc admin cluster iam export ALIAS", path, err)
 	}
-	return translate(a), nil
+	return translate(a, &naming{}), nil
 }
 
 // Written returns when MinIO made the export.

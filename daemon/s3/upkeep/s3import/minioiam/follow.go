@@ -21,13 +21,16 @@ func (e *Export) Differences(later *Export) (sentences []string) {
 			sentences = append(sentences, fmt.Sprintf("key %s is new at the source", now.Key.Name))
 		case !slices.Equal(was.Key.AccessKeys(), now.Key.AccessKeys()):
 			sentences = append(sentences, fmt.Sprintf("key %s has other access keys or secrets at the source", now.Key.Name))
-		case !slices.Equal(was.Policies, now.Policies) || was.state != now.state:
+		case !slices.Equal(was.copies, now.copies) || !was.Key.HasSettingsOf(&now.Key) || was.state != now.state:
 			sentences = append(sentences, fmt.Sprintf("key %s has other rights at the source", now.Key.Name))
 		}
 		delete(earlier, now.Key.Name)
 	}
 	for _, name := range sortedNames(earlier) {
 		sentences = append(sentences, fmt.Sprintf("key %s is gone at the source", name))
+	}
+	if len(sentences) == 0 && e.shared.digest() != later.shared.digest() {
+		sentences = append(sentences, "policies or groups have changed at the source")
 	}
 	for _, now := range later.refused {
 		if !slices.ContainsFunc(e.refused, func(was Key) bool { return was.Name == now.Name }) {
@@ -66,7 +69,7 @@ func (r *run) freeAccessKeys(ctx context.Context, planned plannedKey) error {
 func (r *run) retireAll(ctx context.Context, keys map[string]metadata.Key) error {
 	var others []string
 	for _, name := range sortedNames(keys) {
-		if len(keys[name].Policies.Names) == 0 && tagOf(keys[name], sourceTag) != r.Source {
+		if k := keys[name]; len(k.Policies.Names)+len(k.Attached)+len(k.Groups) == 0 && tagOf(k, sourceTag) != r.Source {
 			continue
 		}
 		switch key, err := r.retire(ctx, name); {

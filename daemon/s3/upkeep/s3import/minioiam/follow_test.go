@@ -1,8 +1,8 @@
 package minioiam
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
@@ -24,7 +24,7 @@ func withAccount(fields string) files {
 }
 
 func (l *lab) export(changed files) *Export {
-	changed["policies"] = `{"p": {"Statement": [` + allowAll + `]}}`
+	changed["policies"] = cmp.Or(changed["policies"], `{"p": {"Statement": [`+allowAll+`]}}`)
 	e, err := Read(exportWith(l.T, changed))
 	l.check(err)
 	return e
@@ -82,7 +82,8 @@ func TestAnUneditedKeyFollowsTheSource(t *testing.T) {
 		{withAccount(never), "u updated", "job u"},
 		{files{"users": "{}"}, "u gone", ""},
 		{withAccount(never), "u updated", "job u"},
-		{withAccount(`"expiration": "2090-01-01T00:00:00Z"`), "job disabled, u updated", "u"},
+		{withAccount(`"expiration": "2090-01-01T00:00:00Z"`), "u updated", "job u"},
+		{withAccount(`"expiration": null`), "job disabled, u updated", "u"},
 		{withAccount(never), "job gone, u updated", "job u"},
 	} {
 		e := l.export(step.files)
@@ -99,14 +100,39 @@ func TestAnUneditedKeyFollowsTheSource(t *testing.T) {
 
 func TestAReviewLastsUntilItsReasonsChange(t *testing.T) {
 	l := newLab(t)
-	e := l.export(withAccount(`"expiration": "2090-01-01T00:00:00Z"`))
+	e := l.export(withAccount(`"expiration": null`))
 	l.follow(e, "job disabled, u added")
 	l.enable("job")
 	l.follow(e, "job unchanged, u unchanged")
-	l.follow(l.export(withAccount(`"expiration": "2020-01-01T00:00:00Z"`)), "job disabled, u unchanged")
+	l.follow(l.export(withAccount(`"expiration": null, "sessionPolicy": {"Version": "2012-10-17"}`)), "job disabled, u unchanged")
 	l.enable("job")
 	l.follow(l.export(files{}), "job gone, u unchanged")
 	l.expect("job", "!GetObject photos/a")
+}
+
+func TestAPolicyFollowsTheSourceUntilItIsEdited(t *testing.T) {
+	l := newLab(t)
+	allowing := func(action, users string) *Export {
+		return l.export(files{
+			"policies": `{"p": {"Statement": [{"Effect": "Allow", "Action": ["s3:` + action + `"], "Resource": ["@*"]}]}}`,
+			"users":    `{"u": {"secretKey": "made-up-u", "status": "enabled"}` + users + `}`, "user_mappings": `{"u": {"policy": "p"}, "v": {"policy": "p"}}`,
+		})
+	}
+	l.follow(allowing("GetObject", ""), "u added")
+	if result, err := allowing("PutObject", "").Apply(t.Context(), l, Options{Source: source}); err != nil || result.Problems() != 1 {
+		t.Fatal(result, err)
+	}
+	l.expect("u", "GetObject photos/a, !PutObject photos/a")
+	l.follow(allowing("PutObject", ""), "u unchanged")
+	l.expect("u", "!GetObject photos/a, PutObject photos/a")
+
+	edited := l.ask(metadata.Query{NamedPolicies: &metadata.Selection{Name: "p"}}).NamedPolicies[0]
+	edited.Text = strings.Replace(edited.Text, "PutObject", "DeleteObject", 1)
+	l.do(metadata.Command{ChangePolicy: &metadata.ChangePolicy{Policy: edited}})
+	for range 2 {
+		l.follow(allowing("GetObject", `, "v": {"secretKey": "made-up-v", "status": "enabled"}`), "u unchanged, v disabled")
+		l.expect("u", "DeleteObject photos/a, !GetObject photos/a")
+	}
 }
 
 func TestAKeyThatIsRemovedAfterAFinishReturnsOnlyForReview(t *testing.T) {
@@ -168,10 +194,14 @@ func TestAKeyOfRelease5FollowsOnceItWasFoundEqual(t *testing.T) {
 	l := newLab(t)
 	l.do(metadata.Command{Bucket: metadata.BucketRef{Name: "moved"}, CreateBucket: &metadata.CreateBucket{Import: metadata.ImportMark{Source: source}}})
 	e, empty := l.export(withAccount(never)), l.export(files{"users": "{}"})
-	l.do(metadata.Command{PutKey: &e.Keys()[0]})
+	l.do(metadata.Command{PutKey: &translate(e.assets, nil).keys[0].PutKey})
 	l.follow(l.export(files{}), "u exists")
 	l.follow(empty, "u exists")
 	l.follow(e, "u unchanged")
+	l.follow(e, "u unchanged")
+	if key := l.ask(metadata.Query{GetKey: new("u")}).Key; len(key.Policies.Names) != 1 || key.Attached != nil || !key.Further[0].Terms.IsZero() {
+		t.Errorf("it has not stayed as it was: %+v", key)
+	}
 	l.follow(empty, "u gone")
 }
 
@@ -179,7 +209,7 @@ func TestAKeyOfRelease5FollowsOnceItWasFoundEqual(t *testing.T) {
 func TestTheSourceIsAskedForAnExpiryThatTheExportLacks(t *testing.T) {
 	for file, c := range map[string]struct{ outcomes, says string }{
 		"lasting":  {"u added", ""},
-		"expiring": {"job disabled, u added", "valid until 2027-06-01"},
+		"expiring": {"u added", "2027-06-01"},
 		"none":     {"job disabled, u added", "does not say whether it expires"},
 	} {
 		l := newLab(t)
@@ -193,14 +223,11 @@ func TestTheSourceIsAskedForAnExpiryThatTheExportLacks(t *testing.T) {
 		e, err := server.Complete(t.Context(), l.export(withAccount(`"sessionPolicy": null`)))
 		l.check(err)
 		l.follow(e, c.outcomes)
-		if notes := fmt.Sprint(e.keys[0].notes); !strings.Contains(notes, c.says) {
+		if notes := fmt.Sprint(e.keys[0].notes, l.ask(metadata.Query{Secret: new("job")}).Key.Terms.Expires); !strings.Contains(notes, c.says) {
 			t.Errorf("%s: %s", file, notes)
 		}
 		holder := l.ask(metadata.Query{Secret: new("job")}).Key.Name
 		l.enable(holder)
 		l.expect(holder, "GetObject photos/a")
-		if _, err := decrypt(server.Secret, answer[:len(answer)/2]); !errors.Is(err, errUndecryptable) {
-			t.Errorf("half of %s: %v", file, err)
-		}
 	}
 }

@@ -1,20 +1,20 @@
 package minioiam
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"weedd/daemon/s3/access/miniopolicy"
 	"weedd/daemon/s3/metadata"
 )
 
-// Export has the keys that MinIO's users and service accounts become.
+// Export has what MinIO's users, service accounts, policies and groups become.
 type Export struct {
 	assets  *assets
+	shared  *shared // nil if each key gets copies of its policies
 	keys    []plannedKey
 	refused []Key
 	notes   []string
@@ -23,6 +23,7 @@ type Export struct {
 // plannedKey is a key, as one command adds it.
 type plannedKey struct {
 	metadata.PutKey
+	copies []metadata.KeyPolicy // of all its policies, whether it has those or shares them
 	notes  []string
 	doubts []string // the notes that still matter after a review
 	state  string   // see stateTag
@@ -31,10 +32,10 @@ type plannedKey struct {
 // forReview reports whether the key is disabled until the operator has read its notes.
 func (p plannedKey) forReview() bool { return strings.HasPrefix(p.state, inReview) }
 
-// Keys returns all keys with their secrets.
+// Keys returns all keys with their secrets, and with copies of the policies that they share.
 func (e *Export) Keys() (keys []metadata.PutKey) {
 	for _, planned := range e.keys {
-		keys = append(keys, planned.PutKey)
+		keys = append(keys, metadata.PutKey{Key: planned.Key, Policies: planned.copies})
 	}
 	return keys
 }
@@ -43,28 +44,26 @@ func (e *Export) Keys() (keys []metadata.PutKey) {
 type holder struct {
 	name       string // at MinIO
 	accessKeys []metadata.AccessKey
-	policies   []policy
+	policies   []miniopolicy.Policy // as they apply to it
+	isUser     bool
 	disabled   bool     // at MinIO
 	doubts     []string // why it needs a review, apart from its policies
 }
 
 // allows reports whether one of the holder's policies allows an action anywhere.
 func (h holder) allows(action string) bool {
-	return slices.ContainsFunc(h.policies, func(p policy) bool {
-		return slices.ContainsFunc(p.statements, func(s statement) bool { return s.Effect == allow && slices.Contains(s.Action, action) })
-	})
+	return slices.ContainsFunc(h.policies, func(p miniopolicy.Policy) bool { return p.Allows(action) })
 }
-
-// ofRoot is what MinIO's root user may do in S3.
-var ofRoot = policy{name: "root", statements: []statement{
-	{Effect: allow, Action: actionsOf(statement{Action: []string{"s3:*"}}), Resource: []string{arn + "*"}},
-}}
 
 // localClaims are the only claims of a service account, unless its user has signed in at an identity provider.
 var localClaims = []string{"accessKey", "parent", "exp", "sa-policy", "sessionPolicy", "sessionPolicy-extracted"}
 
-func translate(a *assets) *Export {
+// translate plans the import. With nil for names it makes keys as 0.5.0 did, which had no named policies, groups or terms.
+func translate(a *assets, names *naming) *Export {
 	e := &Export{assets: a}
+	if names != nil {
+		e.planShared(names)
+	}
 	e.note("The export lacks the secret of MinIO's root user. If applications use it, add a key for them with weedd s3 key add.")
 	inheriting := map[string][]metadata.AccessKey{}
 	for _, name := range sortedNames(a.accounts) {
@@ -73,7 +72,12 @@ func translate(a *assets) *Export {
 		if a.isForeign(account) {
 			e.refuse(name, fmt.Sprintf("This service account of %q has rights from LDAP, OpenID Connect or former groups, which weedd cannot tell. "+
 				"Add a key for it with weedd s3 key add.", account.Parent))
-		} else if h := a.holderOfAccount(account, accessKey); len(h.doubts) > 0 {
+			continue
+		}
+		if e.shared != nil {
+			account, accessKey.Terms = a.withTerms(name, account)
+		}
+		if h := a.holderOfAccount(account, accessKey); len(h.doubts) > 0 {
 			e.add(h)
 		} else {
 			inheriting[account.Parent] = append(inheriting[account.Parent], accessKey)
@@ -90,26 +94,45 @@ func translate(a *assets) *Export {
 
 func sortedNames[V any](byName map[string]V) []string { return slices.Sorted(maps.Keys(byName)) }
 
+// withTerms returns the terms that a service account gets, and the account without what those take care of.
+// The policy stays with an account that needs a review, and so becomes a key of its own.
+func (a *assets) withTerms(name string, account serviceAccount) (serviceAccount, metadata.Terms) {
+	terms := metadata.Terms{ServiceAccount: true}
+	if described := (metadata.Terms{ServiceAccount: true, Title: account.Name, Description: account.Description}); described.Check() == nil {
+		terms = described
+	}
+	if account.Expiration != nil && account.Expiration.Unix() > 0 {
+		terms.Expires, account.Expiration = account.Expiration.UTC(), &time.Time{}
+	}
+	_, isOfUser := a.users[account.Parent]
+	if own := account.ownPolicy(); own != nil && len(own.Statement) > 0 && isOfUser && account.Expiration != nil {
+		narrowed, p := terms, miniopolicy.TranslateFor(account.Parent, name, *own)
+		narrowed.Policy, narrowed.Original = p.Text(), own.String()
+		if len(p.Doubts) == 0 && narrowed.Check() == nil {
+			terms, account.SessionPolicy, account.Claims = narrowed, nil, nil
+		}
+	}
+	return account, terms
+}
+
 // isForeign reports whether a service account has rights that the export does not show: from a group that its user has left,
 // or from an identity provider.
 func (a *assets) isForeign(account serviceAccount) bool {
 	if _, isOfUser := a.users[account.Parent]; isOfUser {
 		return slices.ContainsFunc(account.Groups, func(name string) bool { return !slices.Contains(a.groups[name].Members, account.Parent) })
 	}
-	return len(account.Groups) > 0 || len(slices.DeleteFunc(sortedNames(account.Claims), in(localClaims))) > 0
+	return len(account.Groups) > 0 || slices.ContainsFunc(sortedNames(account.Claims), func(claim string) bool { return !slices.Contains(localClaims, claim) })
 }
 
 // holderOfUser returns a user with its own policies and those of its groups, but without access keys.
 func (a *assets) holderOfUser(name string) holder {
-	h := holder{name: name, disabled: a.users[name].Status != "enabled"}
+	h := holder{name: name, isUser: true, disabled: a.users[name].Status != "enabled"}
 	attached := strings.Split(a.userPolicies[name].Policy, ",")
-	for _, groupName := range sortedNames(a.groups) {
-		switch g := a.groups[groupName]; {
-		case !slices.Contains(g.Members, name):
-		case g.Status == "enabled":
+	for _, groupName := range a.groupsOf(name) {
+		if a.groups[groupName].Status == "enabled" {
 			attached = append(attached, strings.Split(a.groupPolicies[groupName].Policy, ",")...)
-		default:
-			h.doubts = append(h.doubts, fmt.Sprintf("User %q is in the disabled group %q, so the key lacks that group's policies. "+
+		} else {
+			h.doubts = append(h.doubts, fmt.Sprintf("User %q is in the disabled group %q, so that group allows the key nothing. "+
 				"MinIO 2025-01 refuses such a user everything, but 2023-08 does not.", name, groupName))
 		}
 	}
@@ -117,9 +140,9 @@ func (a *assets) holderOfUser(name string) holder {
 	for _, policyName := range slices.Compact(attached) {
 		policyName = strings.TrimSpace(policyName)
 		if d, exists := a.policies[policyName]; exists {
-			h.policies = append(h.policies, translatePolicy(policyName, d, name))
+			h.policies = append(h.policies, miniopolicy.TranslateFor(name, policyName, d))
 		} else if policyName != "" {
-			h.policies = append(h.policies, policy{notes: []string{fmt.Sprintf("Policy %q is attached, but does not exist at MinIO.", policyName)}})
+			h.policies = append(h.policies, miniopolicy.Policy{Notes: []string{fmt.Sprintf("Policy %q is attached, but does not exist at MinIO.", policyName)}})
 		}
 	}
 	return h
@@ -128,7 +151,7 @@ func (a *assets) holderOfUser(name string) holder {
 // holderOfAccount returns a service account as a key of its own. Its doubts say why it cannot simply be an access key of its
 // user. If there are none, translate makes it one.
 func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.AccessKey) holder {
-	h := holder{name: accessKey.ID, policies: []policy{ofRoot}}
+	h := holder{name: accessKey.ID, policies: []miniopolicy.Policy{miniopolicy.OfRoot()}}
 	var parent holder
 	if _, isOfUser := a.users[account.Parent]; isOfUser {
 		parent = a.holderOfUser(account.Parent)
@@ -138,15 +161,15 @@ func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.Acce
 			"Its policy assumes that this is MinIO's root user; if not, remove the key.", account.Parent))
 	}
 	if own := account.ownPolicy(); own != nil {
-		h.policies = []policy{narrowed(translatePolicy(accessKey.ID, *own, account.Parent), h.policies)}
+		h.policies = []miniopolicy.Policy{miniopolicy.Narrowed(miniopolicy.TranslateFor(account.Parent, accessKey.ID, *own), h.policies)}
 		h.doubts = append(h.doubts, fmt.Sprintf("It is a service account of %q with a policy of its own. The key may do what both allow, "+
 			"or less where their wildcards, NotResource or conditions overlap. It will not follow changes of that user.", account.Parent))
 	}
 	if account.Expiration == nil {
-		h.doubts = append(h.doubts, "The export does not say whether it expires, and the source does not tell. Keys do not expire here. "+
+		h.doubts = append(h.doubts, "The export does not say whether it expires, and the source does not tell. So it has no end here. "+
 			"Look it up with mc admin user svcacct info.")
 	} else if account.Expiration.Unix() > 0 {
-		h.doubts = append(h.doubts, fmt.Sprintf("At MinIO it is valid until %s, but keys do not expire here. From then on it must be disabled or removed.",
+		h.doubts = append(h.doubts, fmt.Sprintf("At MinIO it is valid until %s, but a key like those that 0.5.0 has imported does not expire. From then on it must be disabled or removed.",
 			account.Expiration.UTC().Format(time.RFC3339)))
 	}
 	if len(h.doubts) > 0 {
@@ -159,10 +182,10 @@ func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.Acce
 }
 
 // ownPolicy returns nil if the account has all rights of its user.
-func (account serviceAccount) ownPolicy() *document {
+func (account serviceAccount) ownPolicy() *miniopolicy.Document {
 	switch d := account.SessionPolicy; {
 	case d == nil && account.Claims != nil && account.Claims["sa-policy"] != "inherited-policy":
-		return &document{}
+		return &miniopolicy.Document{}
 	case d == nil, d.Version == "" && len(d.Statement) == 0: // what is left of a policy that was removed
 		return nil
 	}
@@ -178,16 +201,28 @@ func (e *Export) add(h holder) {
 		}
 		return err != nil
 	})
-	policies, doubts := e.policiesOf(h)
+	copies, doubtsOfCopies := e.policiesOf(h)
 	createsBuckets := h.allows("s3:CreateBucket")
 	if createsBuckets {
 		e.note("Keys that may create buckets get the setting --ownerless-buckets. So they may do there only what their policies allow, as at MinIO.")
 	}
 	for i, accessKeys := range slices.Collect(slices.Chunk(usable, metadata.MaxAccessKeysOfKey)) {
-		key := metadata.Key{Name: nameFor(h.name), Disabled: h.disabled || len(doubts) > 0, Further: accessKeys[1:], OwnerlessBuckets: createsBuckets}
+		key := metadata.Key{Name: miniopolicy.NameFor(h.name), Further: accessKeys[1:], OwnerlessBuckets: createsBuckets}.WithFirst(accessKeys[0])
+		if !accessKeys[0].Terms.IsZero() { // a first access key can have none
+			key = key.WithFirst(metadata.NewAccessKey())
+			key.Hidden, key.Further = true, accessKeys
+		}
+		if i > 0 {
+			key.Name = miniopolicy.NameFor(fmt.Sprintf("%s %d", h.name, i+1))
+		}
+		policies, doubts, warnings, review := copies, doubtsOfCopies, metadata.DenialWarnings(key.Name, copies), "weedd s3 key policy list "+key.Name+" --json"
+		if s, can := e.share(h, key.Name); can {
+			key.Attached, key.Groups = s.attached, s.groups
+			policies, doubts, warnings, review = nil, slices.Concat(h.doubts, s.doubts), s.warnings, "weedd s3 key list, and weedd s3 policy show NAME"
+		}
+		key.Disabled = h.disabled || len(doubts) > 0
 		notes := slices.Clone(doubts)
 		if i > 0 {
-			key.Name = nameFor(fmt.Sprintf("%s %d", h.name, i+1))
 			notes = append(notes, fmt.Sprintf("It has further service accounts of %q, since a key has at most %d access keys. Change and disable these keys together.", h.name, metadata.MaxAccessKeysOfKey))
 		} else if key.Name != h.name {
 			notes = append(notes, fmt.Sprintf("It is MinIO's %q, which cannot be the name of a key. Its access keys stay the same.", h.name))
@@ -198,12 +233,11 @@ func (e *Export) add(h holder) {
 			notes = append(notes, "It is disabled, as at MinIO.")
 		} else if len(doubts) > 0 {
 			state = inReview + digestOf(doubts)
-			notes = append(notes, fmt.Sprintf("It is disabled for review. See its policies with: weedd s3 key policy list %s --json. If you agree: weedd s3 key enable %[1]s", key.Name),
+			notes = append(notes, fmt.Sprintf("It is disabled for review. See its policies with: %s. If you agree: weedd s3 key enable %s", review, key.Name),
 				"If it is to stay disabled, disable it at MinIO too, and repeat the import with --users.")
 		}
-		notes = append(notes, metadata.DenialWarnings(key.Name, policies)...)
-		put := metadata.PutKey{Key: key.WithFirst(accessKeys[0]), Policies: policies, Whole: true}
-		e.keys = append(e.keys, plannedKey{put, notes, doubts, state})
+		put := metadata.PutKey{Key: key, Policies: policies, Whole: true}
+		e.keys = append(e.keys, plannedKey{put, copies, append(notes, warnings...), doubts, state})
 	}
 }
 
@@ -211,10 +245,10 @@ func (e *Export) add(h holder) {
 func (e *Export) policiesOf(h holder) (policies []metadata.KeyPolicy, doubts []string) {
 	doubts = h.doubts
 	for _, p := range h.policies {
-		e.note(p.notes...)
-		doubts = append(doubts, p.doubts...)
-		if len(p.statements) > 0 {
-			policies = append(policies, metadata.KeyPolicy{Name: nameFor(p.name), Text: textOf(p.statements)})
+		e.note(p.Notes...)
+		doubts = slices.Concat(doubts, p.Doubts)
+		if !p.IsEmpty() {
+			policies = append(policies, metadata.KeyPolicy{Name: miniopolicy.NameFor(p.Name), Text: p.Text()})
 		}
 	}
 	if h.allows("s3:PutObject") {
@@ -228,20 +262,6 @@ func (e *Export) policiesOf(h holder) (policies []metadata.KeyPolicy, doubts []s
 	}
 	slices.SortFunc(policies, func(a, b metadata.KeyPolicy) int { return strings.Compare(a.Name, b.Name) })
 	return policies, doubts
-}
-
-// unfitForName matches what the name of a key cannot have, and a first character that commands would take for a flag.
-var unfitForName = regexp.MustCompile(`^-|[^\w.@+-]`)
-
-// nameFor returns the name of a key or a policy for one of MinIO. If that has to change, a hash keeps it apart from others.
-func nameFor(name string) string {
-	const maxLength, hashLength = 64, 8
-	fit := unfitForName.ReplaceAllString(name, "_")
-	if fit == name && name != "" && len(name) <= maxLength {
-		return name
-	}
-	hash := sha256.Sum256([]byte(name))
-	return fmt.Sprintf("%.*s-%x", maxLength-hashLength-1, fit, hash[:hashLength/2])
 }
 
 // noteStrangers reports the policies that are attached to users and groups of an identity provider.
@@ -261,5 +281,5 @@ func (e *Export) noteStrangers(a *assets) {
 func (e *Export) note(sentences ...string) { e.notes = append(e.notes, sentences...) }
 
 func (e *Export) refuse(name, reason string) {
-	e.refused = append(e.refused, Key{Name: nameFor(name), Outcome: Refused, Notes: []string{fmt.Sprintf("The access key %.130q is not imported.", name), reason}})
+	e.refused = append(e.refused, Key{Name: miniopolicy.NameFor(name), Outcome: Refused, Notes: []string{fmt.Sprintf("The access key %.130q is not imported.", name), reason}})
 }

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/daemon/s3/access/miniopolicy"
 	namespolicy "weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/metatest"
@@ -39,7 +40,7 @@ func newLab(t *testing.T) *lab {
 // Do loses the answer to the last command that may pass.
 func (l *lab) Do(ctx context.Context, c metadata.Command) (metadata.Result, error) {
 	if l.commands == 0 {
-		l.Fatalf("a command was sent: %s", c.PutKey.Key.Name)
+		l.Fatalf("a command was sent: %+v", c)
 	}
 	result, err := l.Store.Do(ctx, c)
 	l.commands--
@@ -87,14 +88,16 @@ func (l *lab) enable(name string) {
 }
 
 // expect checks requests such as "GetObject photos/a". One that begins with ! must be refused. A listing's prefix follows a ?.
-func (l *lab) expect(keyName, requests string) {
+// An access key may follow the key's name.
+func (l *lab) expect(signer, requests string) {
 	l.Helper()
+	keyName, accessKey, _ := strings.Cut(signer, " ")
 	for request := range strings.SplitSeq(requests, ", ") {
 		text, refused := strings.CutPrefix(request, "!")
 		action, path, _ := strings.Cut(text, " ")
 		path, prefix, _ := strings.Cut(path, "?")
 		bucket, key, _ := strings.Cut(path, "/")
-		q := metadata.Explain{KeyName: keyName, Action: namespolicy.Action("s3:" + action), Key: key, Address: "127.0.0.1", Page: metadata.Page{Prefix: prefix}}
+		q := metadata.Explain{KeyName: keyName, AccessKey: accessKey, Action: namespolicy.Action("s3:" + action), Key: key, Address: "127.0.0.1", Page: metadata.Page{Prefix: prefix}}
 		if e := l.ask(metadata.Query{Bucket: metadata.BucketRef{Name: bucket}, Explain: &q}).Explanation; e.Allowed == refused {
 			l.Errorf("%s: %s: %s", keyName, request, e.Reason)
 		}
@@ -104,6 +107,7 @@ func (l *lab) expect(keyName, requests string) {
 const (
 	realExport = "testdata/iam.zip"
 	source     = "http://minio:9000"
+	arn        = "arn:aws:s3:::"
 )
 
 func (r Result) key(name string) Key {
@@ -121,8 +125,8 @@ func TestKeysMayDoWhatTheirUsersMight(t *testing.T) {
 		{"writer", Added, "PutObject photos/a, CreateBucket new, DeleteBucket photos, GetObjectAcl photos/a, !PutObjectAcl photos/a, !PutBucketAcl photos, !PutBucketWebsite photos"},
 		{"boss", Added, "PutBucketPolicy photos"},
 		{"reader", Added, "GetObject photos/a, GetObjectVersion photos/a, !ListBucket photos, !PutObject photos/a, !CreateBucket new"},
-		{nameFor("reader 2"), Added, "GetObject photos/a, !PutObject photos/a"},
-		{nameFor(`corp\ann`), Added, "GetObject photos/a"},
+		{miniopolicy.NameFor("reader 2"), Added, "GetObject photos/a, !PutObject photos/a"},
+		{miniopolicy.NameFor(`corp\ann`), Added, "GetObject photos/a"},
 		{"doctor", Added, "!GetObject photos/a"},
 		{"nobody", Added, "!GetObject photos/a, !CreateBucket new"},
 		{"former", Added, "!GetObject photos/a"},
@@ -139,9 +143,6 @@ func TestKeysMayDoWhatTheirUsersMight(t *testing.T) {
 		{"historian", Added, "DeleteObject photos/a, !DeleteObjectVersion photos/a"},
 		{"agent", Disabled, "PutObject web-logs/a, !PutObject photos/a"},
 		{"lapsed", Disabled, "GetObject photos/a, !PutObject photos/a"},
-		{"ann-narrow", Disabled, "GetObject photos/ann/a, ListBucket photos?ann/, !PutObject photos/ann/a, !GetObject photos/a, !ListBucket photos"},
-		{"keeper-narrow", Disabled, "GetObject photos/a, !GetObject photos/secret/a, !DeleteObject photos/a, !GetObject web-logs/a"},
-		{"keeper-expiring", Disabled, "PutObject photos/a, !DeleteObject photos/a"},
 		{"root-narrow", Disabled, "DeleteObject photos/a, !PutObject photos/a"},
 		{"root-app", Disabled, "DeleteBucket photos"},
 	} {
@@ -154,14 +155,56 @@ func TestKeysMayDoWhatTheirUsersMight(t *testing.T) {
 		}
 		l.expect(c.key, c.requests)
 	}
+	l.expect("ann ann-narrow", "GetObject photos/ann/a, ListBucket photos?ann/, !PutObject photos/ann/a, !GetObject photos/a, !ListBucket photos")
+	l.expect("keeper keeper-narrow", "GetObject photos/a, !GetObject photos/secret/a, !DeleteObject photos/a, !GetObject web-logs/a")
+	l.expect("keeper keeper-expiring", "PutObject photos/a, !DeleteObject photos/a")
+	member, expiring := l.ask(metadata.Query{GetKey: new("member")}).Key, l.ask(metadata.Query{Secret: new("keeper-expiring")}).Key
+	if got := fmt.Sprint(member.Attached, member.Groups, member.Policies.Names, expiring.Terms.Expires.Year()); got != "[writeonly] [staff] [] 2027" {
+		t.Error(got)
+	}
+}
+
+func TestWhatTheImportDidNotCreateIsNeitherReplacedNorJoined(t *testing.T) {
+	l := newLab(t)
+	everything := `{"Statement": ` + strings.ReplaceAll(allowAll, "@", arn) + `}`
+	l.do(metadata.Command{ChangePolicy: &metadata.ChangePolicy{Policy: metadata.NamedPolicy{Name: "p", Text: everything}}})
+	l.do(metadata.Command{ChangeGroup: &metadata.ChangeGroup{Group: metadata.Group{Name: "g", Attached: []string{"p"}}}})
+	reading := func(bucket string) string {
+		return `{"Statement": [{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["@` + bucket + `/*"]}]}`
+	}
+	export := exportWith(t, files{
+		"policies": `{"p": ` + reading("photos") + `, "p-minio": ` + reading("other") + `, "readwrite": ` + reading("web-logs") + `}`,
+		"groups":   `{"g": {"status": "enabled", "members": ["u"]}}`,
+	})
+	for _, outcome := range []string{Added, Unchanged} {
+		result := l.apply(export, false)
+		var got []string
+		for kind, report := range result.Shared {
+			got = append(got, fmt.Sprintf("%s %s %s %d", kind, report.Name, report.Outcome, len(report.Notes)))
+		}
+		if want := fmt.Sprintf("policy p-minio-2 %s 1, policy p-minio %[1]s 0, policy readwrite-minio %[1]s 1, group g-minio %[1]s 1", outcome); strings.Join(got, ", ") != want || result.Problems() > 0 {
+			t.Errorf("%q, %v", got, result)
+		}
+		l.expect("u", "GetObject photos/a, GetObject web-logs/a, !PutObject photos/a")
+	}
+}
+
+func TestARenamedUserKeepsItsFolder(t *testing.T) {
+	l := newLab(t)
+	l.apply(exportWith(t, files{
+		"users": `{"a=b": {"secretKey": "made-up-u", "status": "enabled"}}`, "user_mappings": `{"a=b": {"policy": "p"}}`,
+		"policies": `{"p": {"Statement": [{"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["@photos/${aws:username}/*"]}]}}`,
+	}), false)
+	name := miniopolicy.NameFor("a=b")
+	l.expect(name, "GetObject photos/a=b/k, !GetObject photos/"+name+"/k")
 }
 
 func TestApplicationsKeepTheirSecretsAndTheReportHasNone(t *testing.T) {
 	l := newLab(t)
 	result := l.apply(realExport, false)
 	for accessKey, name := range map[string]string{
-		"ann": "ann", "ann-app": "ann", "ann-off": "ann", "former-app": "former", "reader-19": "reader", "reader-21": nameFor("reader 2"),
-		`corp\ann`: nameFor(`corp\ann`), "juergen-app": nameFor("jürgen"),
+		"ann": "ann", "ann-app": "ann", "ann-off": "ann", "former-app": "former", "reader-19": "reader", "reader-21": miniopolicy.NameFor("reader 2"),
+		`corp\ann`: miniopolicy.NameFor(`corp\ann`), "juergen-app": miniopolicy.NameFor("jürgen"),
 	} {
 		key := l.ask(metadata.Query{Secret: &accessKey}).Key
 		if key.Name != name || key.Secret != "made-up-"+accessKey || key.Inactive != (accessKey == "ann-off") {
@@ -171,13 +214,13 @@ func TestApplicationsKeepTheirSecretsAndTheReportHasNone(t *testing.T) {
 	report := fmt.Sprint(result)
 	for _, want := range []string{
 		"umlaut refused", "A secret must have", "An access key must have", "root user", "admin:*", "s3:ListenBucketNotification",
-		"aws:UserAgent", "weedd s3 key enable agent", `disabled group "closed"`, "valid until 2027", "matches the bucket itself", `not imported, such as "photos"`,
+		"aws:UserAgent", "weedd s3 key enable agent", `disabled group "closed"`, "matches the bucket itself", `not imported, such as "photos"`,
 	} {
 		if !strings.Contains(report, want) {
 			t.Errorf("the report lacks %q", want)
 		}
 	}
-	if strings.Contains(report, "made-up") || result.Problems() != 9 || t.Failed() {
+	if strings.Contains(report, "made-up") || result.Problems() != 6 || t.Failed() {
 		t.Errorf("%d problems: %s", result.Problems(), report)
 	}
 }
@@ -202,7 +245,7 @@ func TestDryInterruptedAndRepeatedRunsAgree(t *testing.T) {
 	}
 	e, err := Read(realExport)
 	l.check(err)
-	for range e.keys {
+	for range len(e.keys) + len(dry.Policies) + len(dry.Groups) {
 		l.commands = 1
 		if _, err := e.Apply(t.Context(), l, Options{Source: source}); !errors.Is(err, errInterrupted) {
 			t.Fatal(err)
@@ -322,7 +365,8 @@ func TestIdentitiesOfOtherProvidersAreReported(t *testing.T) {
 func TestAnotherExportOfTheSameUsersGivesTheSamePolicies(t *testing.T) {
 	text := func(a, b string) string {
 		const form = `{"Effect": "Allow", "Action": ["s3:%sObject", "s3:%sObject"], "Resource": ["%[3]s%[1]s/*", "%[3]s%[2]s/*"], "Condition": {"StringLike": {"s3:prefix": [%[1]q, %[2]q]}}}`
-		return textOf(translatePolicy("p", document{Statement: []json.RawMessage{fmt.Appendf(nil, form, a, b, arn)}}, "u").statements)
+		d := miniopolicy.Document{Statement: []json.RawMessage{fmt.Appendf(nil, form, a, b, arn)}}
+		return miniopolicy.Translate("p", d).Text() + d.String()
 	}
 	if one, other := text("Get", "Put"), text("Put", "Get"); one != other || !strings.Contains(one, "prefix") {
 		t.Errorf("%s\n%s", one, other)
@@ -360,23 +404,6 @@ func TestWhatIsNoExportIsRefused(t *testing.T) {
 		if _, err := Read(path); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "made-up") {
 			t.Errorf("got %v, want %q", err, want)
 		}
-	}
-}
-
-// A missing action would be allowed by each s3:*, whatever it means at MinIO.
-func TestTheTableHasEachActionOfWeedd(t *testing.T) {
-	source, err := os.ReadFile("../../../../../daemon/s3/access/policy/action.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := []string{string(namespolicy.CreateBucket), string(namespolicy.ListAllMyBuckets), laterAction}
-	for _, rest := range strings.Split(string(source), ` Action = "`)[1:] {
-		action, _, _ := strings.Cut(rest, `"`)
-		want = append(want, action)
-	}
-	slices.Sort(want)
-	if !slices.Equal(allActions, want) {
-		t.Errorf("the table has %v\nweedd has %v", allActions, want)
 	}
 }
 

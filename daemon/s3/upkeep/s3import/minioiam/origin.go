@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/daemon/s3/access/miniopolicy"
 	"weedd/daemon/s3/metadata"
 )
 
@@ -21,7 +22,8 @@ const (
 	disabled = "disabled"
 	inReview = "review "
 
-	lateReview = inReview + "late" // see Options.ReviewsLate
+	lateReview  = inReview + "late"  // see Options.ReviewsLate
+	staleReview = inReview + "stale" // see storedShared
 )
 
 // storedKey is a key of the store, without its secrets.
@@ -55,6 +57,9 @@ func (k storedKey) digest() string {
 	for _, a := range k.Further {
 		parts = append(parts, fmt.Sprintln(a.ID, a.Inactive, a.Created.Unix()))
 	}
+	if len(k.Attached)+len(k.Groups) > 0 {
+		parts = append(parts, fmt.Sprintln(k.Attached, k.Groups))
+	}
 	for _, p := range k.policies {
 		parts = append(parts, p.Name, p.Text)
 	}
@@ -68,8 +73,11 @@ func digestOf(parts []string) string {
 // hasOwnSettings reports whether the key has a setting or a tag that no import gives.
 func (k storedKey) hasOwnSettings() bool {
 	k.Tags = otherTags(k.Key)
-	return !k.HasSettingsOf(&metadata.Key{Disabled: k.Disabled, OwnerlessBuckets: k.OwnerlessBuckets})
+	return !k.HasSettingsOf(&metadata.Key{Disabled: k.Disabled, OwnerlessBuckets: k.OwnerlessBuckets, Attached: k.Attached, Groups: k.Groups})
 }
+
+// IsUnedited reports whether the answer to Query.GetKey has a key as an import has left it.
+func IsUnedited(a metadata.Answer) bool { return storedKey{*a.Key, a.Policies}.isUnedited() }
 
 // isUnedited reports whether the key is as an import has left it. Enabling it after a review is no edit.
 func (k storedKey) isUnedited() bool {
@@ -80,6 +88,6 @@ func (k storedKey) isUnedited() bool {
 
 // looksImported reports whether a key has the form that the import of 0.5.0 gave it. That release set no tags.
 func (k storedKey) looksImported() bool {
-	isHandwritten := func(p metadata.KeyPolicy) bool { return !strings.HasPrefix(p.Text, policyHead) }
-	return len(k.Tags) == 0 && k.Name == nameFor(k.AccessKey) && !k.hasOwnSettings() && !slices.ContainsFunc(k.policies, isHandwritten)
+	isHandwritten := func(p metadata.KeyPolicy) bool { return !miniopolicy.IsTranslation(p.Text) }
+	return len(k.Tags)+len(k.Attached)+len(k.Groups) == 0 && k.Name == miniopolicy.NameFor(k.AccessKey) && !k.hasOwnSettings() && !slices.ContainsFunc(k.policies, isHandwritten)
 }

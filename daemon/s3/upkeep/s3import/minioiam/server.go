@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"time"
 
+	"weedd/daemon/s3/access/miniobody"
 	"weedd/daemon/s3/targets/s3client"
 )
 
@@ -51,7 +52,7 @@ func (s Server) Complete(ctx context.Context, e *Export) (*Export, error) {
 			continue
 		}
 		if err == nil {
-			answer, err = decrypt(s.Secret, answer)
+			answer, err = miniobody.Open(s.Secret, answer)
 		}
 		var info struct{ Expiration time.Time }
 		if err == nil {
@@ -63,5 +64,5 @@ func (s Server) Complete(ctx context.Context, e *Export) (*Export, error) {
 		account.Expiration = &info.Expiration
 		e.assets.accounts[name] = account
 	}
-	return translate(e.assets), nil
+	return translate(e.assets, &naming{}), nil
 }

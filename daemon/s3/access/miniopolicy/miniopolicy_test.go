@@ -1,0 +1,61 @@
+package miniopolicy
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/metadata"
+)
+
+// Package minioiam tests what translations allow.
+
+// A missing action would be allowed by each s3:*, whatever it means at MinIO.
+func TestTheTableHasEachActionOfWeedd(t *testing.T) {
+	source, err := os.ReadFile("../policy/action.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{string(policy.CreateBucket), string(policy.ListAllMyBuckets), laterAction}
+	for _, rest := range strings.Split(string(source), ` Action = "`)[1:] {
+		action, _, _ := strings.Cut(rest, `"`)
+		want = append(want, action)
+	}
+	slices.Sort(want)
+	if !slices.Equal(allActions, want) {
+		t.Errorf("the table has %v\nweedd has %v", allActions, want)
+	}
+}
+
+func translated(t *testing.T, text string) Policy {
+	t.Helper()
+	var d Document
+	if err := json.Unmarshal([]byte(text), &d); err != nil {
+		t.Fatal(err)
+	}
+	return Translate("p", d)
+}
+
+func TestTheBuiltInPoliciesOfMinIOAreTheirTranslations(t *testing.T) {
+	for _, p := range metadata.BuiltInPolicies() {
+		if err := metadata.CheckNewNamedPolicy(&p); err != nil {
+			t.Error(err)
+		}
+		if got := translated(t, p.Shown()).Text(); got != p.Text && !strings.HasPrefix(p.Name, "Amazon") {
+			t.Errorf("%s is %s", p.Name, got)
+		}
+	}
+}
+
+func TestASingleValueMeansAListOfOne(t *testing.T) {
+	written := translated(t, `{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::b",
+		"Condition": {"StringLike": {"s3:prefix": "${aws:userid}/*"}, "NumericLessThan": {"s3:max-keys": 10000000}}}}`)
+	const want = `[{"Effect":"Allow","Action":["s3:ListBucket","s3:ListBucketVersions"],"Resource":["arn:aws:s3:::b"],` +
+		`"Condition":{"NumericLessThan":{"s3:max-keys":[10000000]},"StringLike":{"s3:prefix":["${aws:username}/*"]}}}]}`
+	if written.Text() != policyHead+want {
+		t.Errorf("%s, %q", written.Text(), written.Notes)
+	}
+}

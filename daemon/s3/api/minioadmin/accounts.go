@@ -1,0 +1,190 @@
+package minioadmin
+
+import (
+	"cmp"
+	"encoding/json"
+	"time"
+
+	"weedd/daemon/s3/access/miniopolicy"
+	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/metadata"
+)
+
+// A service account is a further access key of its user's key.
+
+// The states of a service account.
+const (
+	on  = "on"
+	off = "off"
+)
+
+// never is the end of a service account that has none.
+var never = time.Unix(0, 0).UTC()
+
+func endOf(t metadata.Terms) time.Time { return cmp.Or(t.Expires, never) }
+
+type newAccount struct {
+	TargetUser, AccessKey, SecretKey string
+	Name, Description, Comment       string // an older mc sends the last
+	Policy                           json.RawMessage
+	Expiration                       time.Time
+}
+
+// terms returns those of the account as an access key of user.
+func (n newAccount) terms(user *metadata.Key) (t metadata.Terms, _ error) {
+	t = metadata.Terms{ServiceAccount: true, Title: n.Name, Description: cmp.Or(n.Description, n.Comment)}
+	if n.Expiration.After(never) {
+		t.Expires = n.Expiration.UTC()
+	}
+	if len(n.Policy) == 0 || string(n.Policy) == "null" {
+		return t, nil
+	}
+	original, document, err := readPolicy(n.Policy)
+	if err != nil {
+		return t, err
+	}
+	translated := miniopolicy.Translate("of the service account", document)
+	if user.Name != user.AccessKey && !user.Hidden {
+		translated = miniopolicy.TranslateFor(user.AccessKey, translated.Name, document)
+	}
+	t.Policy, t.Original = translated.Text(), original
+	return t, checkTranslation(translated)
+}
+
+func addAccount(c *call) (any, error) {
+	var body newAccount
+	if err := c.open(&body); err != nil {
+		return nil, err
+	}
+	user, err := c.user(cmp.Or(body.TargetUser, c.request.CallerName))
+	if err != nil {
+		return nil, err
+	}
+	a := metadata.NewAccessKey()
+	a.ID, a.Secret = cmp.Or(body.AccessKey, a.ID), cmp.Or(body.SecretKey, a.Secret)
+	a.Terms, err = body.terms(user)
+	if err := cmp.Or(err, checkCredentials(a), a.Terms.CheckEnd(c.request.Now()), a.Terms.Check()); err != nil {
+		return nil, err
+	}
+	err = c.Do(c.ctx, metadata.Command{AddAccessKey: &metadata.AddAccessKey{Key: user.Name, AccessKey: a}})
+	if s3error.CodeOf(err) == s3error.EntityAlreadyExists {
+		return nil, s3error.New(s3error.MinIOAccountNotAllowed, "The service account's access key is already taken: %v", err)
+	}
+	return sealed{map[string]any{"credentials": map[string]any{"accessKey": a.ID, "secretKey": a.Secret, "expiration": endOf(a.Terms)}}}, err
+}
+
+type accountDocument struct {
+	AccessKey     string    `json:"accessKey"`
+	ParentUser    string    `json:"parentUser"`
+	AccountStatus string    `json:"accountStatus"`
+	ImpliedPolicy bool      `json:"impliedPolicy"`
+	Policy        string    `json:"policy,omitempty"`
+	Name          string    `json:"name,omitempty"`
+	Description   string    `json:"description,omitempty"`
+	Expiration    time.Time `json:"expiration"`
+	UserType      string    `json:"userType"`
+	UserProvider  string    `json:"userProvider"`
+}
+
+func describeAccount(user *metadata.Key, a metadata.AccessKey) accountDocument {
+	d := accountDocument{
+		AccessKey: a.ID, ParentUser: user.Name, AccountStatus: on, ImpliedPolicy: a.Terms.Policy == "", Policy: cmp.Or(a.Terms.Original, a.Terms.Policy),
+		Name: a.Terms.Title, Description: a.Terms.Description, Expiration: endOf(a.Terms), UserType: "Service Account", UserProvider: "builtin",
+	}
+	if a.Inactive {
+		d.AccountStatus = off
+	}
+	return d
+}
+
+func describeAccounts(user *metadata.Key) []accountDocument {
+	list := []accountDocument{}
+	for _, a := range user.Further {
+		list = append(list, describeAccount(user, a))
+	}
+	return list
+}
+
+func listAccounts(c *call) (any, error) {
+	user, err := c.user(cmp.Or(c.query.Get("user"), c.request.CallerName))
+	if err != nil {
+		return nil, err
+	}
+	return sealed{map[string]any{"accounts": describeAccounts(user)}}, nil
+}
+
+// listAccountsOfUsers lists those of the named users, or of all. Sessions are not stored, so it has none.
+func listAccountsOfUsers(c *call) (_ any, err error) {
+	var users []metadata.Key
+	ids := c.query["users"]
+	if c.query.Get("all") == "true" {
+		users, err = c.allKeys()
+	} else if len(ids) == 0 {
+		ids = []string{c.request.CallerName}
+	}
+	for _, id := range ids {
+		user, err := c.user(id)
+		if err != nil {
+			return nil, err
+		}
+		users = append(users, *user)
+	}
+	byUser := map[string]any{}
+	for _, user := range users {
+		if c.query.Get("listType") == "sts-only" {
+			user.Further = nil
+		}
+		byUser[user.Name] = map[string]any{"serviceAccounts": describeAccounts(&user)}
+	}
+	return sealed{byUser}, err
+}
+
+// account returns the service account that the call names, and its user.
+func (c *call) account() (*metadata.Key, metadata.AccessKey, error) {
+	id := c.query.Get("accessKey")
+	user, err := c.holderOf(id)
+	if err != nil {
+		return nil, metadata.AccessKey{}, err
+	}
+	for _, a := range cmp.Or(user, &metadata.Key{}).Further {
+		if a.ID == id {
+			return user, a, nil
+		}
+	}
+	return nil, metadata.AccessKey{}, s3error.New(s3error.MinIONoSuchAccount, "The service account %.128q is not found.", id)
+}
+
+func accountInfo(c *call) (any, error) {
+	user, a, err := c.account()
+	if err != nil {
+		return nil, err
+	}
+	return sealed{describeAccount(user, a)}, nil
+}
+
+// updateAccount only enables or disables, since the terms of an access key never change.
+func updateAccount(c *call) (any, error) {
+	var body map[string]any
+	if err := c.open(&body); err != nil {
+		return nil, err
+	}
+	user, a, err := c.account()
+	status := body["newStatus"]
+	switch {
+	case err != nil:
+		return nil, err
+	case len(body) > 1 || status != on && status != off:
+		return nil, s3error.New(s3error.NotImplemented, "weedd can only enable or disable a service account. To change its secret, its policy or its end, remove it and add it again.")
+	case user.Admin && a.Terms.IsZero() && status == on:
+		return nil, refuseAdmin(user)
+	}
+	return noContent{}, c.Do(c.ctx, metadata.Command{SetAccessKey: &metadata.SetAccessKey{Key: user.Name, ID: a.ID, Inactive: status == off}})
+}
+
+func removeAccount(c *call) (any, error) {
+	user, a, err := c.account()
+	if err != nil {
+		return nil, err
+	}
+	return noContent{}, c.Do(c.ctx, metadata.Command{DeleteAccessKey: &metadata.DeleteAccessKey{Key: user.Name, ID: a.ID, Hidden: metadata.NewAccessKey()}})
+}

@@ -1,0 +1,102 @@
+package daemontest_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/daemon/config"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/tests/daemontest"
+	"weedd/volume/base/testkit"
+)
+
+func sharedPolicy(effect, action string) string {
+	return fmt.Sprintf(`{"Statement": {"Effect": %q, "Action": "s3:%s", "Resource": "*"}}`, effect, action)
+}
+
+func fileOf(t *testing.T, content string) string {
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// declaringStaff declares the key ann in the group staff, which may do all but what its policy keep denies.
+func declaringStaff(t *testing.T, denied string) func(int, *config.Config) {
+	text := fmt.Sprintf("[[policies]]\nname = 'keep'\ndocument = %q\n[[groups]]\nname = 'staff'\nattach = ['readwrite', 'keep']\n", fileOf(t, sharedPolicy("Deny", denied)))
+	text += fmt.Sprintf("[[keys]]\nname = 'ann'\nsecret_file = %q\ngroups = ['staff']\n", fileOf(t, "secret-of-ann"))
+	return func(i int, c *config.Config) {
+		declaring(rootWith("one"), "photos")(i, c)
+		c.S3.Declaration = text
+	}
+}
+
+func (h *s3BackupHost) manage(line string, says ...string) {
+	h.t.Helper()
+	h.run(0, "s3 "+line+" --master "+h.node().Self.MasterHTTP, says...)
+}
+
+// Rule N27.
+func TestAChangeOfASharedPolicyHoldsAtEveryMasterAtOnce(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		ann := signerOf("ann", "secret-of-ann")
+		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 3, declaringStaff(t, "DeleteObject")))}
+		everywhere := func(request string, status int) {
+			t.Helper()
+			for _, n := range h.c.Running() {
+				wantS3Status(t, n, ann, request, status)
+			}
+		}
+		everywhere("PUT /photos/a", http.StatusOK)
+		everywhere("DELETE /photos/a", http.StatusForbidden)
+		h.manage("policy put keep "+fileOf(t, sharedPolicy("Deny", "PutObject")), "was stored")
+		everywhere("PUT /photos/a", http.StatusForbidden)
+		h.run(1, "s3 explain PutObject photos/a --key ann --master "+h.node().Self.MasterHTTP, "policy keep, which is attached to group staff")
+		h.run(1, "s3 policy remove keep --master "+h.node().Self.MasterHTTP, `attached to group "staff"`)
+		h.manage("policy detach keep --group staff", "attached to staff: readwrite")
+		everywhere("PUT /photos/a", http.StatusOK)
+		h.manage("group set staff --remove-members ann", "was changed")
+		everywhere("GET /photos/a", http.StatusForbidden)
+	})
+}
+
+func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		ann, reader, lent := signerOf("ann", "secret-of-ann"), signerOf("reader", "secret-of-ann"), signerOf("lent", "secret-of-ann")
+		secret := " --secret-file " + fileOf(t, ann.Secret)
+		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, declaringStaff(t, "DeleteObject")))}
+		wantS3Status(t, h.node(), ann, "PUT /photos/a", http.StatusOK)
+		h.manage("key access add ann --access-key reader --policy " + fileOf(t, sharedPolicy("Allow", "Get*")) + secret)
+		h.manage("key access add ann --access-key lent --expires 10m" + secret)
+		h.run(0, h.backupLine()+" --json", `"newer_rights": 3`)
+
+		// A policy that only the declaration has brought gives way to the backup's.
+		h.rebuild(declaringStaff(t, "PutBucketPolicy"))
+		h.restore(0, "")
+		wantS3Status(t, h.node(), ann, "DELETE /photos/a", http.StatusForbidden)
+		wantS3Status(t, h.node(), reader, "GET /photos/a", http.StatusOK)
+		wantS3Status(t, h.node(), reader, "PUT /photos/a", http.StatusForbidden)
+		wantS3Status(t, h.node(), lent, "PUT /photos/b", http.StatusOK)
+		testkit.Await(t, "the status warns of the end", func() error {
+			if _, out, _ := h.try(t.Context(), "status --master "+h.node().Self.MasterHTTP); !strings.Contains(out, "an access key of key ann is in use, and expires") {
+				return fmt.Errorf("it says %s", out)
+			}
+			return nil
+		})
+		if end := h.ask(metadata.Query{Secret: &lent.AccessKey}).Key.Terms.Expires; time.Until(end) <= 0 || time.Until(end) > 10*time.Minute {
+			t.Errorf("the access key ends at %v", end)
+		}
+
+		// Somebody else's policy of that name gives no key of the backup its rights.
+		h.rebuild(s3BackupSettings)
+		h.manage("policy put keep " + fileOf(t, sharedPolicy("Allow", "*")))
+		h.restore(3, "", "policy keep is left out", "key ann is restored disabled")
+		wantS3Status(t, h.node(), ann, "DELETE /photos/a", http.StatusForbidden)
+	})
+}
