@@ -202,8 +202,8 @@ func TestAnAdminKeyReachesOnlyItsRoutes(t *testing.T) {
 			}
 		}
 		want := []string{
-			"POST /cluster/s3/access-keys", "POST /cluster/s3/buckets", "POST /cluster/s3/explain", "POST /cluster/s3/key-policies",
-			"POST /cluster/s3/keys", listRequest, "GET /cluster/view", "GET /ui/index.html",
+			"POST /cluster/s3/access-keys", "POST /cluster/s3/buckets", "POST /cluster/s3/explain", "POST /cluster/s3/groups", "POST /cluster/s3/key-policies",
+			"POST /cluster/s3/keys", listRequest, "POST /cluster/s3/policies", "GET /cluster/view", "GET /ui/index.html",
 		}
 		if !slices.Equal(reached, want) {
 			t.Errorf("an admin key reaches %q, want %q", reached, want)

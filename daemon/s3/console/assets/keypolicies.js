@@ -6,6 +6,7 @@ import { formatJSON, parseJSON } from './documents.js';
 import { button, el, field, iconButton, select, textInput } from './dom.js';
 import { settingRow, showIf, soft, textArea } from './inputs.js';
 import { bucketARN, describe, listOf } from './policy.js';
+import { showWarnings } from './shared.js';
 
 /** @type {(actions: string, resource: string, Condition?: Json) => Json} */
 const allow = (actions, resource, Condition) => ({ Effect: 'Allow', Action: actions.split(' ').map(action => `s3:${action}`), Resource: bucketARN + resource, Condition });
@@ -41,8 +42,9 @@ export async function policiesRow(key, buckets, reload) {
     parseJSON(document); // the browser names the line of a mistake
     const stored = (await call({ action: 'show' })).get(name);
     if (stored !== was && stored !== document) throw new Error(was ? 'Somebody has changed this policy meanwhile. Reload to see how it is now.' : `The key has a policy ${name}. Choose another name.`);
-    await call({ action: 'set', name, document });
+    const { warnings } = await callAdmin('key-policies', { key: key.name, action: 'set', name, document });
     await reload();
+    showWarnings(warnings);
   }
 
   /** @type {(policy: [string, string]) => HTMLElement} */

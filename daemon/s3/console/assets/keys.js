@@ -38,6 +38,7 @@ export function rightsOf(key, buckets, policies = []) {
   const all = Object.entries(key.rights ?? {}), texts = all.slice(0, rightsShown).map(([bucket, right]) => `${bucket}${isPublic(bucket) ? ' (public)' : ''}: ${right}`);
   if (all.length > rightsShown) texts.push(`${number(all.length - rightsShown)} more`);
   if (policies?.length) texts.push(policies.length === 1 ? `policy ${policies[0]}` : `${policies.length} policies`);
+  texts.push(...(key.attached ?? []).map(name => `policy ${name}`), ...(key.groups ?? []).map(name => `group ${name}`));
   if (key.all_buckets && key.all_buckets !== 'none') texts.unshift(`all buckets: ${key.all_buckets}`);
   if (key.admin) texts.unshift('admin');
   if (key.disabled) texts.unshift('disabled');

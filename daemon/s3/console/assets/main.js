@@ -3,7 +3,7 @@
 //   the client of S3   s3.js, relay.js, credentials.js, session.js, signer.js, sha256.js, xml.js, upload.js
 //   views              signin.js, buckets.js, folder.js with listing.js, entries.js and selection.js, object.js with preview.js and versions.js
 //   a bucket's view    settings.js with general.js, access.js, policy.js, lifecycle.js, cors.js, notifications.js, rules.js, documents.js, inputs.js
-//   views for admins   admin.js, adminkey.js, person.js, cluster.js, keys.js, key.js with keypolicies.js, quotas.js, backups.js
+//   views for admins   admin.js, adminkey.js, person.js, cluster.js, keys.js, key.js with keypolicies.js, shared.js, quotas.js, backups.js
 //   dialogs            archive.js, bucketsettings.js, delete.js, rename.js, rewind.js, share.js, tags.js, targets.js, unfinished.js
 //   parts              dom.js, dialog.js, files.js, format.js, mediatype.js, pagedtable.js, route.js, slots.js, tally.js, uploads.js, usage.js
 //
@@ -24,6 +24,7 @@ import { currentPlace } from './route.js';
 import { Client } from './s3.js';
 import { keep, keptSession, sessionOfKey, signOut } from './session.js';
 import { settingsView } from './settings.js';
+import { sharedView } from './shared.js';
 import { Signer } from './signer.js';
 import { signInView } from './signin.js';
 import { Uploads } from './uploads.js';
@@ -31,6 +32,7 @@ import { Uploads } from './uploads.js';
 // The pages beside Files. Each needs a right of may.
 const pages = {
   keys: { label: 'Keys', needs: 'manage', view: ({ name }) => name ? keyView(name) : keysView(may.files ? null : signInWithNewKey) },
+  policies: { label: 'Policies', needs: 'manage', view: sharedView },
   quotas: { label: 'Quotas', needs: 'manage', view: quotasView },
   backups: { label: 'Backups', needs: 'manage', view: backupsView },
   cluster: { label: 'Cluster', needs: 'watch', view: clusterView },

@@ -7,7 +7,7 @@ const pageSize = 50, fewRows = 5;
 export function pagedTable({ items, noun, columns, row, noMatch }) {
   const body = el('tbody', {}), rest = el('div', {}), rows = new Map();
   let limit = pageSize;
-  const filter = textInput({ type: 'search', placeholder: 'Filter by name', 'aria-label': `Filter ${noun}s by name`, oninput: draw });
+  const filter = textInput({ type: 'search', placeholder: 'Filter by name', 'aria-label': `Filter ${noun.replace(/(?<=c)y$/, 'ie')}s by name`, oninput: draw });
   const more = button('Show more', () => {
     limit += pageSize;
     draw();

@@ -86,7 +86,7 @@ const steps = {
     await tab.input('Name of the policy').fill('folder-home');
     await refuses('Save', 'The key has a policy folder-home');
     await tab.input('Name of the policy').fill('');
-    await tab.input(/^JSON/).fill(text.replace('s3:GetObject"', 's3:Fly"'));
+    await tab.input(/^JSON/).fill(text.replace('s3:GetObject"', 's3:Fly"').replaceAll('Allow', 'Deny'));
     await refuses('Save', 's3:Fly');
     await audit('policy-text');
     await tab.input(/^JSON/).fill(text);
@@ -103,6 +103,46 @@ const steps = {
     await tab.button('Add a policy').click();
     await tab.input(/^Bucket/).selectOption(longName);
     await tab.confirm('Save');
+  },
+
+  async 'a group shares a named policy, and an access key gets an end'() {
+    const owned = await clientOf(setup.plain, { accessKey: 'FIRST', secret: 'the first secret' });
+    await tab.link('Policies').click();
+    await tab.button('Add policy').click();
+    await tab.input('Name').fill('copies');
+    await tab.input(/^JSON/).fill((await tab.input(/^JSON/).inputValue()).replaceAll('BUCKET', 'copy').replace('s3:GetObject', 's3:Fly'));
+    await tab.button('Save').click();
+    await tab.shows('no effect for "s3:Fly"', 'dialog');
+    await tab.confirm('Close');
+    await tab.button('Add group').click();
+    await tab.input('Name').fill('staff');
+    for (const choice of ['policy copies', 'key ann']) await tab.input(choice).check();
+    await audit('group-form', phone);
+    await tab.confirm('Save');
+    await tab.shows(/staff.*policy copies.*key ann/, 'tr');
+    await audit('policies', phone);
+    await owned('GET', '/copy');
+    await tab.button('Edit policy copies').click();
+    await tab.button('Remove policy…').click();
+    await refuses('Remove', 'attached to group "staff"');
+    await tab.confirm('Cancel');
+    await tab.link('Keys').click();
+    await tab.link('ann').click();
+    await rowShows('Shared', 'group staff');
+    await tab.button('Edit named policies and groups').click();
+    await tab.input('group staff').uncheck();
+    await tab.confirm('Save');
+    await assert.rejects(owned('GET', '/copy'), /AccessDenied/);
+    await tab.button('Add an access key').click();
+    await tab.input(/^End/).fill('2100-01-01T12:00');
+    await audit('access-key-form');
+    await tab.button('Add').click();
+    await tab.shows('The secret of ann', 'dialog');
+    const lent = await tab.input('Access key').inputValue();
+    await tab.confirm('Close');
+    await tab.shows(/expires.*2100/, '.rules li');
+    await tab.button(`Remove ${lent}`).click();
+    await tab.confirm('Remove');
   },
 
   async 'a secret is changed without a gap'() {
