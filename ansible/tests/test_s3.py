@@ -27,7 +27,8 @@ class Playbooks(unittest.TestCase):
         pathlib.Path(tmp.name, "s3-app.key").write_text(SECRET + "\n")
         self.on = {"weedd_s3": True, "weedd_key_file": tmp.name + "/cluster.key",
                    "weedd_s3_keys": [{"name": "former", "state": "absent"}, {"name": "app", "admin": True, "policies": {"keep": DENY}}],
-                   "weedd_s3_buckets": [{"name": "photos", "versioning": True, "cors": [CORS]}]}
+                   "weedd_s3_buckets": [{"name": "photos", "versioning": True, "cors": [CORS]}],
+                   "weedd_s3_policies": [{"name": "all", "document": ALLOW}], "weedd_s3_groups": [{"name": "staff", "attach": ["all"]}]}
 
     def test_site_turns_it_on(self):
         run = Run("site.yml", "--diff", variables={**self.on, "weedd_clients": ["10.1.0.0/16"], "weedd_settings": {"s3": {
@@ -82,13 +83,14 @@ class Playbooks(unittest.TestCase):
 class Module(unittest.TestCase):
     """The cluster has the key app, which owns photos and may read logs, and has the policy keep."""
 
-    LISTS = {"key": {"keys": [{"name": "app", "create_buckets": False, "request_limit": 10, "policies": ["keep"]}]}, "bucket": {"buckets": [
+    LISTS = {"key": {"keys": [{"name": "app", "create_buckets": False, "request_limit": 10, "policies": ["keep"], "groups": ["staff"]}]}, "bucket": {"buckets": [
         {"name": "photos", "owner": "app", "acl": "private", "quota_bytes": 1536, "quota_objects": 0, "versioning": "enabled"},
-        {"name": "logs", "acl": "private", "rights": {"app": "read"}}]}}
+        {"name": "logs", "acl": "private", "rights": {"app": "read"}}]},
+        "policy": {"policies": [{"name": "all"}]}, "group": {"groups": [{"name": "staff", "attached": ["all"]}]}}
     APP = {"name": "app", "read": ["logs"]}
     CREDENTIALS = "--access-key=app --secret-file=/dev/stdin"
 
-    def changes(self, keys, buckets=(), secret=SECRET, dry=False):
+    def changes(self, keys, buckets=(), secret=SECRET, dry=False, **shared):
         sent, self.inputs = [], []
 
         def run(argv, stdin):
@@ -99,6 +101,11 @@ class Module(unittest.TestCase):
                 return int(stdin != SECRET), "{}", ""
             if argv[:3] == ["key", "policy", "list"]:
                 return 0, json.dumps({"policies": {"keep": json.dumps(DENY, indent=1)}}), ""
+            if argv[:2] == ["policy", "show"]:
+                return 0, json.dumps({"policy": {"document": json.dumps(ALLOW, indent=1)}}), ""
+            if argv[:2] == ["policy", "put"]:
+                sent.append(" ".join(argv[:2] + argv[3:]))
+                return 0, "{}", ""
             if argv == ["bucket", "add", "--", "photos"]:
                 return 0, json.dumps({"bucket": {"cors": [CORS]}}), ""
             sent.append(" ".join(argv[:3] + argv[4:] if argv[1] == "policy" else argv[:2] + argv[-1:] + argv[2:-2]))
@@ -106,7 +113,7 @@ class Module(unittest.TestCase):
             return 0, "{}", ""
 
         store = weedd_s3.Store(run, dry)
-        store.declare(keys, [secret] * len(keys), buckets)
+        store.declare(keys, [secret] * len(keys), buckets, **shared)
         self.assertEqual(sent, [] if dry else store.changes)
         return store.changes
 
@@ -135,6 +142,17 @@ class Module(unittest.TestCase):
         ]:
             for dry in False, True:
                 self.assertEqual(self.changes(*declared, dry=dry), want)
+
+    def test_policies_and_groups_come_before_their_keys_and_go_after_them(self):
+        everything, staff = {"name": "all", "document": json.dumps(ALLOW)}, {"name": "staff", "attach": ["all"]}
+        self.assertEqual(self.changes([{**self.APP, "groups": ["staff"]}], named_policies=[everything], groups=[staff]), [])
+        for dry in False, True:
+            self.assertEqual(self.changes(
+                [{**self.APP, "groups": ["team"], "attach": ["readonly"]}], dry=dry,
+                named_policies=[{"name": "all", "state": "absent"}, {"name": "keep", "document": DENY}],
+                groups=[{"name": "staff", "state": "absent"}, {"name": "team", "attach": ["keep"]}],
+            ), ["policy put keep -", "group add team --attach=keep", "key set app --attach=readonly --join=team --leave=staff",
+                "group remove staff", "policy remove all"])
 
     def test_denials_hold_from_the_first_step_to_the_last(self):
         self.assertEqual(self.changes([{"name": "app", "policies": {"all": ALLOW}}]), [

@@ -11,6 +11,8 @@ weedd_settings: {}
 weedd_s3: "{{ weedd_s3_only | default(false) }}"
 weedd_s3_keys: []
 weedd_s3_buckets: []
+weedd_s3_policies: []
+weedd_s3_groups: []
 weedd_s3_encryption_key: "{{ query('file', *query('fileglob', (weedd_key_file | dirname) ~ '/s3-encryption.key'))
   | join }}"
 weedd_s3_abandon: false

@@ -8,7 +8,7 @@ import re
 
 DOCUMENTATION = """
 module: weedd_s3
-short_description: Adds and changes keys and buckets of S3
+short_description: Adds and changes keys, buckets, named policies and groups of S3
 description:
   - Keys and buckets that are not named stay as they are. No bucket is ever removed.
   - Secrets reach weedd on its standard input, and are masked in all output.
@@ -32,6 +32,16 @@ options:
     type: list
     elements: dict
     required: true
+  policies:
+    description: As weedd_s3_policies of the role.
+    type: list
+    elements: dict
+    default: []
+  groups:
+    description: As weedd_s3_groups of the role.
+    type: list
+    elements: dict
+    default: []
 author: weedd maintainers
 """
 
@@ -72,7 +82,7 @@ def with_parsed_policies(key):
             policies[name] = json.loads(policy) if isinstance(policy, str) else policy
             statements(policies[name])
         except (ValueError, TypeError, KeyError) as error:
-            raise Failure("key %s: policy %s is no JSON with a Statement: %s" % (key["name"], name, error))
+            raise Failure("%s: policy %s is no JSON with a Statement: %s" % (key["name"], name, error))
     return {**key, "policies": policies} if policies else key
 
 
@@ -91,6 +101,25 @@ def without_empty(fields):
     return {name: value for name, value in fields.items() if value not in (None, "", [])}
 
 
+def list_flags(declared, old, adds, removes):
+    """Returns the flags that turn an old list of names into the declared one. Without a declared one, the list stays."""
+    if declared is None:
+        return []
+    wants, has = set(declared), set(old or [])
+    added, removed = sorted(wants - has), sorted(has - wants)
+    return ["--%s=%s" % (flag, '"%s"' % name if "," in name else name) for flag, names in ((adds, added), (removes, removed)) for name in names]
+
+
+def shared_flags(key, old):
+    """Returns the flags for the named policies and the groups of a key."""
+    old = old or {}
+    return list_flags(key.get("attach"), old.get("attached"), "attach", "detach") + list_flags(key.get("groups"), old.get("groups"), "join", "leave")
+
+
+def is_absent(item):
+    return item.get("state") == "absent"
+
+
 class Store:
     """The keys and buckets of a cluster. run(argv, stdin) returns the exit code and both outputs of "weedd s3 argv"."""
 
@@ -104,7 +133,7 @@ class Store:
         return json.loads(out)
 
     def list(self, kind):
-        return {item["name"]: item for item in self.call([kind, "list"])[kind + "s"]}
+        return {item["name"]: item for item in self.call([kind, "list"])["policies" if kind == "policy" else kind + "s"]}
 
     def change(self, kind, action, name, flags=(), stdin=None):
         self.changes.append(" ".join([kind, action, name, *flags]))
@@ -148,6 +177,7 @@ class Store:
         settings = changed_flags(key, old, ["request_limit"])
         if key.get("admin") not in (None, (old or {}).get("admin", False)):
             settings.append("--admin=" + json.dumps(key["admin"]))
+        settings += shared_flags(key, old)
         flags = credentials + ["--create-buckets=" + json.dumps(creates)] + settings
         if old is None and not denials((key.get("policies") or {}).values()):
             self.change("key", "add", key["name"], flags, secret)
@@ -186,8 +216,33 @@ class Store:
         if flags:
             self.change("key", "set", name, flags)
 
-    def declare(self, keys, secrets, buckets):
-        """Buckets need their owners, and rights need their buckets. Absent keys go first, so that their access keys are free."""
+    def put_named_policy(self, name, document, exists):
+        if exists and json.loads(self.call(["policy", "show", "--", name])["policy"]["document"]) == document:
+            return
+        self.changes.append("policy put %s -" % name)
+        if not self.dry:
+            self.call(["policy", "put", "--", name, "-"], json.dumps(document))
+
+    def put_group(self, group, old):
+        flags = list_flags(group.get("attach"), (old or {}).get("attached"), "attach", "detach")
+        if old is None or flags:
+            self.change("group", "set" if old else "add", group["name"], flags)
+
+    def declare_shared(self, policies, groups):
+        """Adds and changes named policies and groups. It returns the kinds and the names of those that must go."""
+        documents = {policy["name"]: policy.get("document") for policy in policies if not is_absent(policy)}
+        documents = with_parsed_policies({"name": "weedd_s3_policies", "policies": documents})["policies"]
+        old_policies, old_groups = self.list("policy") if policies else {}, self.list("group") if groups else {}
+        for name, document in documents.items():
+            self.put_named_policy(name, document, name in old_policies)
+        for group in itertools.filterfalse(is_absent, groups):
+            self.put_group(group, old_groups.get(group["name"]))
+        return [(kind, item["name"]) for kind, items, old in (("group", groups, old_groups), ("policy", policies, old_policies))
+                for item in items if is_absent(item) and item["name"] in old]
+
+    def declare(self, keys, secrets, buckets, named_policies=(), groups=()):
+        """Buckets need their owners, and rights need their buckets. Absent keys go first, so that their access keys are free.
+        Absent groups and policies go last, when no declared key has them."""
         keys, buckets = [with_parsed_policies(key) for key in keys], [with_bytes(bucket) for bucket in buckets]
         old_keys, old_buckets = self.list("key"), self.list("bucket")
         present = [key for key in keys if key.get("state") != "absent"]
@@ -195,6 +250,7 @@ class Store:
             if key.get("admin") and key["name"] in old_keys and not old_keys[key["name"]].get("admin"):
                 raise Failure("key %s exists, and cannot become an admin key; declare one with another name" % key["name"])
         policies = {key["name"]: self.policies_of(key, old_keys.get(key["name"])) for key in present}
+        leaving = self.declare_shared(named_policies, groups)
         for key in keys:
             if key not in present and key["name"] in old_keys:
                 self.change("key", "remove", key["name"])
@@ -206,18 +262,22 @@ class Store:
         for key in present:
             self.put_rights(key, buckets)
             self.put_policies(key, policies[key["name"]])
+        for kind, name in leaving:
+            self.change(kind, "remove", name)
 
 
 def main():
     from ansible.module_utils.basic import AnsibleModule  # here, because the tests have no Ansible to import
 
-    names = dict(type="list", elements="str")
+    names, state = dict(type="list", elements="str"), dict(choices=["present", "absent"])
     module = AnsibleModule(supports_check_mode=True, argument_spec=dict(
         master=dict(required=True),
         access_keys=dict(type="list", elements="dict", required=True, no_log=False, options=dict(
             name=dict(required=True), access_key=dict(no_log=False), secret_file=dict(no_log=False), create_buckets=dict(type="bool"),
-            read=names, write=names, own=names, request_limit=dict(type="int"), state=dict(choices=["present", "absent"]),
-            admin=dict(type="bool"), policies=dict(type="dict"))),
+            read=names, write=names, own=names, request_limit=dict(type="int"), state=state,
+            admin=dict(type="bool"), policies=dict(type="dict"), attach=names, groups=names)),
+        policies=dict(type="list", elements="dict", default=[], options=dict(name=dict(required=True), document=dict(type="raw"), state=state)),
+        groups=dict(type="list", elements="dict", default=[], options=dict(name=dict(required=True), attach=names, state=state)),
         secrets=dict(names, required=True, no_log=True),
         buckets=dict(type="list", elements="dict", required=True, options=dict(
             name=dict(required=True), owner={}, acl={}, quota_bytes={}, quota_objects=dict(type="int"), versioning=dict(type="bool"),
@@ -233,7 +293,7 @@ def main():
 
     store = Store(run, module.check_mode)
     try:
-        store.declare(params["access_keys"], params["secrets"], params["buckets"])
+        store.declare(params["access_keys"], params["secrets"], params["buckets"], params["policies"], params["groups"])
     except Failure as failure:
         module.fail_json(msg=str(failure), changed=len(store.changes) > 1)
     module.exit_json(changed=bool(store.changes), changes=store.changes,

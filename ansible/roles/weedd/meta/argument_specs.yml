@@ -120,8 +120,49 @@ argument_specs:
           policies:
             description: All its policies by name, each as JSON or the same in YAML. Without this they stay as they are.
             type: dict
+          attach:
+            description: All its named policies. Without this they stay as they are.
+            type: list
+            elements: str
+          groups:
+            description: All its groups. Without this they stay as they are.
+            type: list
+            elements: str
           state:
             description: With absent the key is removed.
+            type: str
+            choices: [present, absent]
+      weedd_s3_policies:
+        description: Named policies of S3. Those that are not listed stay as they are.
+        type: list
+        elements: dict
+        options:
+          name:
+            description: The name of the policy.
+            type: str
+            required: true
+          document:
+            description: Its JSON, or the same in YAML.
+            type: raw
+          state:
+            description: With absent the policy is removed. No key or group may have it then.
+            type: str
+            choices: [present, absent]
+      weedd_s3_groups:
+        description: Groups of S3, which keys name in their groups. Those that are not listed stay as they are.
+        type: list
+        elements: dict
+        options:
+          name:
+            description: The name of the group.
+            type: str
+            required: true
+          attach:
+            description: All its named policies. Without this they stay as they are.
+            type: list
+            elements: str
+          state:
+            description: With absent the group is removed. It may have no members then.
             type: str
             choices: [present, absent]
       weedd_s3_buckets:

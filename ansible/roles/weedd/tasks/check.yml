@@ -20,6 +20,7 @@
     weedd_strings: "{{ dict(weedd_roles=weedd_roles, weedd_disks=weedd_disks, weedd_settings=weedd_settings,
       weedd_clients=weedd_clients, weedd_prometheus_labels=weedd_prometheus_labels, weedd_backup_keep=weedd_backup_keep,
       weedd_s3_keys=weedd_s3_keys, weedd_s3_buckets=weedd_s3_buckets, weedd_balancers=weedd_balancers,
+      weedd_s3_policies=weedd_s3_policies, weedd_s3_groups=weedd_s3_groups,
       weedd_tls_names=weedd_tls_names, weedd_host_disks=weedd_host_disks)
       | dict2items | selectattr('value', 'string') | selectattr('value') | map(attribute='key') }}"
 
@@ -37,7 +38,7 @@
 - name: Check the settings for S3
   ansible.builtin.import_tasks: s3_check.yml
   when: weedd_s3 | bool or weedd_s3_only | default(false) | bool or 's3' in weedd_settings
-    or (weedd_s3_keys + weedd_s3_buckets) | length > 0
+    or weedd_s3_declared | length > 0
 
 - name: Check the settings for balancers
   ansible.builtin.import_tasks: balancer_check.yml

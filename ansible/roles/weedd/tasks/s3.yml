@@ -50,7 +50,9 @@
     access_keys: "{{ weedd_s3_keys | to_json | from_json }}" # YAML reads a policy's Version as a date
     secrets: "{{ query('ansible.builtin.file', *weedd_s3_secret_files) }}"
     buckets: "{{ weedd_s3_buckets }}"
+    policies: "{{ weedd_s3_policies | to_json | from_json }}"
+    groups: "{{ weedd_s3_groups }}"
   environment: "{{ weedd_here_env }}"
   when:
-    - weedd_s3_due | bool and (weedd_s3_keys + weedd_s3_buckets) | length > 0
+    - weedd_s3_due | bool and weedd_s3_declared | length > 0
     - inventory_hostname == weedd_master_hosts | first

@@ -6,7 +6,7 @@
       - weedd_s3_port != '0'
     fail_msg: >-
       To turn S3 on, set weedd_s3 to true, and s3.http to a port or not at all. To turn it off, set weedd_s3 to false,
-      and remove weedd_s3_only, weedd_s3_keys, weedd_s3_buckets and the section s3 of weedd_settings.
+      and remove the other variables weedd_s3_*, and the section s3 of weedd_settings.
     quiet: true
 
 - name: Check that each key has a secret

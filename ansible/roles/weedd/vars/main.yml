@@ -74,6 +74,7 @@ weedd_access: "{{ {'proxies': weedd_balancer_addresses, 'monitor': weedd_monitor
 weedd_all_settings: "{{ weedd_settings
   | combine({'access': weedd_access} if weedd_access else {}, recursive=true, list_merge='append_rp') }}"
 
+weedd_s3_declared: "{{ weedd_s3_keys + weedd_s3_buckets + weedd_s3_policies + weedd_s3_groups }}"
 # The files on the controller with the secrets of weedd_s3_keys, in the same order.
 weedd_s3_secret_files: "{{ weedd_s3_keys | secret_files(weedd_key_file | dirname) }}"
 # The keys for encryption at rest. Those that a host already has stay in effect without any here (after check.yml).
