@@ -406,7 +406,7 @@ func (a advice) healthyDrains() cluster.View {
 }
 
 // startHost starts the host that the status asks for. If that no longer exists, the operator
-// follows "Replacing a host that is dead" of ansible/README.md.
+// follows "A lost host" of EMERGENCIES.md.
 func (a advice) startHost() bool {
 	h := a.hostAt(a.On)
 	if a.On == "" {
@@ -570,7 +570,7 @@ func (a advice) mountDisks() (any bool) {
 	return any
 }
 
-// replaceDisk follows "Replacing a disk" of ansible/README.md. That waits for the repairs, which
+// replaceDisk follows "A lost disk" of EMERGENCIES.md. That waits for the repairs, which
 // the host's other disks can take.
 func (a advice) replaceDisk(h *host, d *disk) bool {
 	others := slices.ContainsFunc(h.disks, func(other *disk) bool { return other != d && !other.dead })

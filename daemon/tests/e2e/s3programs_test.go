@@ -55,7 +55,7 @@ func scriptIn(name string) func(*testing.T, *s3Cluster) string {
 // withAdminKey begins a script with the reference's first example of IAM, after which it has the admin key "deployer".
 func withAdminKey(script func(*testing.T, *s3Cluster) string) func(*testing.T, *s3Cluster) string {
 	return func(t *testing.T, c *s3Cluster) string {
-		example := strings.ReplaceAll(printed(t, "reference/S3-ACCESS.md", "## IAM", "sh"), "localhost", c.nodes[0].addr)
+		example := strings.ReplaceAll(printed(t, "guide/ACCESS.md", "## An admin key", "sh"), "localhost", c.nodes[0].addr)
 		return fmt.Sprintf("weedd() { %q \"$@\" --master %s; }\n", c.nodes[0].binary, c.nodes[0].master()) + example + script(t, c)
 	}
 }
