@@ -138,6 +138,7 @@ func TestE2E(t *testing.T) {
 	run("a host with several disks keeps shards, and its backup fills an ordinary store", disksKeepShards)
 	run("a backup outlives a kill, and fills a new node", backingUp)
 	run("an encrypted backup in a bucket outlives an intruder", outlivingAnIntruder)
+	run("scripts of init containers run twice with mc admin", initContainers)
 	run("imported users may do no more than at MinIO", importedUsers)
 	run("a second site takes over, and hands back", secondSite)
 	run("the tools fetch the tokens they need", toolsWithTokens)

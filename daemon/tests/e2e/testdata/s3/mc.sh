@@ -31,9 +31,9 @@ echo text | mc pipe two/minio/other.zip
 test "$(mc find two/minio --tags keep=yes --metadata color=red)" = two/minio/admin/kept
 test "$(mc find --versions secure/minio --tags keep= --print '{base}' | cut -d ' ' -f 1)" = other.zip
 mc admin user add one bob bobsecret123 2>refusal && exit 1
-grep 'weedd s3 key add' refusal
-mc admin accesskey create two 2>refusal && exit 1
-grep 'weedd s3 key access add' refusal
+grep 'weedd s3 key add NAME --admin' refusal
+mc admin config get two notify_webhook 2>refusal && exit 1
+grep 'weedd s3 target add' refusal
 mc ls --zip one/minio/other.zip && exit 1
 mc rm --force --purge one/minio/admin && exit 1
 mc stat two/minio | grep 'Total size: 10 B'

@@ -51,6 +51,63 @@ answers 200 "$unmanaged" PUT uploads/shop/a
 answers 403 "$unmanaged" PUT uploads/a
 answers 403 "$shop" PUT uploads/shop/a
 
+# shared ACTION has a group and a user share policies. The first allows that action.
+shared() {
+  cat >shared.tf <<END
+resource "aws_iam_policy" "team" {
+  name        = "team"
+  path        = "/apps/"
+  description = "for the team"
+  tags        = { action = "$1" }
+  policy = jsonencode({
+    Version   = "2012-10-17"
+    Statement = [{ Effect = "Allow", Action = ["s3:$1", "s3:HeadBucket"], Resource = "arn:aws:s3:::uploads/*" }]
+  })
+}
+resource "aws_iam_group" "team" {
+  name = "team"
+}
+resource "aws_iam_group" "others" {
+  name = "others"
+}
+resource "aws_iam_group_policy_attachment" "team" {
+  group      = aws_iam_group.team.name
+  policy_arn = aws_iam_policy.team.arn
+}
+resource "aws_iam_group_policy" "others" {
+  group = aws_iam_group.others.name
+  policy = jsonencode({
+    Version   = "2012-10-17"
+    Statement = [{ Effect = "Deny", Action = "s3:GetObject", Resource = "arn:aws:s3:::uploads/shop/*" }]
+  })
+}
+resource "aws_iam_user_policy_attachment" "reading" {
+  user       = aws_iam_user.shop.name
+  policy_arn = "arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess"
+}
+resource "aws_iam_user_group_membership" "team" {
+  user   = aws_iam_user.shop.name
+  groups = [aws_iam_group.team.name]
+}
+resource "aws_iam_group_membership" "others" {
+  name  = "others"
+  group = aws_iam_group.others.name
+  users = [aws_iam_user.shop.name]
+}
+END
+  tofu apply -auto-approve
+  tofu plan -detailed-exitcode
+}
+shared PutObject
+answers 200 "$unmanaged" PUT uploads/b
+answers 200 "$unmanaged" GET uploads/b
+answers 403 "$unmanaged" GET uploads/shop/a
+shared DeleteObject
+answers 403 "$unmanaged" PUT uploads/b
+answers 204 "$unmanaged" DELETE uploads/b
+
 tofu destroy -auto-approve
+test "$(weedd s3 policy list | grep -cw team)" = 0
+weedd s3 group list | grep 'there are no groups'
 answers 404 "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" GET uploads
 test "$(weedd s3 key list | grep -cw shop)" = 0
