@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"weedd/daemon/backup"
 	"weedd/daemon/s3/access/manage"
@@ -100,9 +101,8 @@ func areAmong(keys, saved []metadata.Key) bool {
 func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadata.Key, report bool) error {
 	same, err := r.hasSecretOf(ctx, present, saved)
 	rotated := present.Created.Equal(saved.Created)
-	lacking := slices.Concat(manage.With(saved.Policies.Names, nil, present.Policies.Names), manage.With(saved.Attached, nil, present.Attached), manage.With(saved.Groups, nil, present.Groups))
-	if same && !rotated && len(lacking) > 0 { // it was added by hand, and gets its rights back
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was added anew, and lacks policies that it has in the backup; --replace-key %[1]s restores them", saved.Name))
+	if lacking := lackedBy(present, saved); same && !rotated && lacking != "" { // it was added by hand, and gets its rights back
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was added anew, and lacks %s that it has in the backup; --replace-key %[1]s restores them", saved.Name, lacking))
 	}
 	if same || err != nil {
 		return err
@@ -115,6 +115,22 @@ func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadat
 		r.report.OtherKeys = append(r.report.OtherKeys, saved.Name)
 	}
 	return nil
+}
+
+// lackedBy names the kinds of things that only the saved key has, or returns "".
+func lackedBy(present, saved metadata.Key) string {
+	var kinds []string
+	policies := slices.Concat(manage.With(saved.Policies.Names, nil, present.Policies.Names), manage.With(saved.Attached, nil, present.Attached), manage.With(saved.Groups, nil, present.Groups))
+	if len(policies) > 0 {
+		kinds = append(kinds, "policies")
+	}
+	isLacking := func(a metadata.AccessKey) bool {
+		return !slices.ContainsFunc(present.AccessKeys(), func(b metadata.AccessKey) bool { return a.ID == b.ID })
+	}
+	if slices.ContainsFunc(saved.Further, isLacking) {
+		kinds = append(kinds, "access keys")
+	}
+	return strings.Join(kinds, " and ")
 }
 
 // hasSecretOf reports whether a listed key has the access key and the secret of a saved one. If either

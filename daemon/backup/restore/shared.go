@@ -17,6 +17,7 @@ type shared struct {
 
 	// foreign has the marks of those that have only their name in common with the backup's, and of the groups that have such a policy.
 	foreign []metadata.Mark
+	lacking []string // those that the store lacks, and does not get
 }
 
 // foreignOf returns one of the named policies or groups that is foreign, or "".
@@ -55,6 +56,9 @@ func (r *settingsRestore) restoreShared(ctx context.Context, all bool, keys []me
 		if err := r.restoreGroup(ctx, store, saved, all || slices.Contains(groups, saved.Name)); err != nil {
 			return fmt.Errorf("group %s: %w", saved.Name, err)
 		}
+	}
+	if lacking := r.shared.lacking; len(lacking) > 0 {
+		r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("The store lacks %d of the backup's named policies and groups, such as %s. --keys restores them.", len(lacking), lacking[0]))
 	}
 	return nil
 }
@@ -112,7 +116,7 @@ type comparison struct {
 func (r *settingsRestore) takesPlace(c comparison) bool {
 	switch isMissing := c.present.IsZero(); {
 	case !c.wanted && isMissing && r.selection.Scope.Bucket == "":
-		r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("The store lacks the backup's %s. --keys restores it.", c.what))
+		r.shared.lacking = append(r.shared.lacking, c.what)
 	case !c.wanted:
 	case isMissing, r.marks.isFirst && slices.Contains(r.marks.present, c.mark):
 		return true

@@ -93,6 +93,13 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 			t.Errorf("the access key ends at %v", end)
 		}
 
+		// A script has added the key again, but not its other access keys.
+		h.rebuild(declaringStaff(t, "DeleteObject"))
+		h.manage("key add other")
+		h.restore(3, "--keys", "key ann was added anew, and lacks access keys")
+		h.restore(0, "--replace-key ann")
+		wantS3Status(t, h.node(), reader, "GET /photos/a", http.StatusOK)
+
 		// Somebody else's policy of that name gives no key of the backup its rights.
 		h.rebuild(s3BackupSettings)
 		h.manage("policy put keep " + fileOf(t, sharedPolicy("Allow", "*")))
