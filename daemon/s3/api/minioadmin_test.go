@@ -78,6 +78,13 @@ func TestAScriptOfMCAdminCanRunTwice(t *testing.T) {
 	root.mc("GET group?group=apps", "").is(200, `"members":null`)
 }
 
+func TestMCAdminTakesNoAccessKeyAwayToAddAUser(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.adminKey().mcSealed("PUT add-user?accessKey=ann", `{"secretKey": "another-secret"}`).is(400, "another access key")
+	l.ann.send("GET /", "").is(200)
+}
+
 func TestMCAdminRefusesAPolicyWhoseDenialWouldNotHold(t *testing.T) {
 	t.Parallel()
 	root := newLab(t).adminKey()

@@ -81,7 +81,7 @@ type accountDocument struct {
 	Policy        string    `json:"policy,omitempty"`
 	Name          string    `json:"name,omitempty"`
 	Description   string    `json:"description,omitempty"`
-	Expiration    time.Time `json:"expiration"`
+	Expiration    time.Time `json:"expiration,omitzero"`
 	UserType      string    `json:"userType"`
 	UserProvider  string    `json:"userProvider"`
 }
@@ -159,7 +159,9 @@ func accountInfo(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sealed{describeAccount(user, a)}, nil
+	d := describeAccount(user, a)
+	d.Expiration = a.Terms.Expires // here mc would take never for a date
+	return sealed{d}, nil
 }
 
 // updateAccount only enables or disables, since the terms of an access key never change.

@@ -98,6 +98,9 @@ func addUser(c *call) (any, error) {
 		if key.Admin {
 			return refuseAdmin(key)
 		}
+		if !stored.Hidden && stored.AccessKey != first.ID {
+			return s3error.New(s3error.InvalidRequest, "Key %q exists with another access key, which would stop working. Choose another name, or use that key.", key.Name)
+		}
 		*key = key.WithFirst(first)
 		key.Disabled = body.Status == disabled
 		key.Tags = slices.DeleteFunc(slices.Clone(key.Tags), func(tag metadata.Pair) bool { return tag.Name == metadata.ImportDigestTag })

@@ -214,7 +214,7 @@ func accessKeyTable(list s3admin.KeyList) string {
 
 func termLines(a s3admin.AccessKey) (lines string) {
 	if !a.Expires.IsZero() {
-		lines += fmt.Sprintf("access key %s is valid until %s\n", a.ID, a.Expires.UTC().Format(minuteInUTC))
+		lines += fmt.Sprintf("access key %s has its end at %s\n", a.ID, a.Expires.UTC().Format(minuteInUTC))
 	}
 	if a.Policy != "" {
 		lines += fmt.Sprintf("access key %s is narrowed by a policy, which --json shows\n", a.ID)

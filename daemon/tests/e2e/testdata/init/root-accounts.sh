@@ -6,5 +6,6 @@ echo '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:GetOb
 mc admin user svcacct add minio "$MINIO_ROOT_USER" --access-key viewer --secret-key made-up-viewer --policy read.json --name viewer
 mc admin accesskey create minio/ --access-key nightly --secret-key made-up-nightly --expiry-duration 24h --policy read.json
 mc admin user svcacct info --policy minio viewer | grep s3:GetObject
+mc admin user svcacct info minio viewer | grep no-expiry
 mc admin user svcacct ls minio "$MINIO_ROOT_USER" | grep viewer
 mc admin accesskey ls minio | grep 'nightly.*hours from now'
