@@ -45,6 +45,14 @@ func TestAnAccessKeyEndsWithItsSessionsAndItsURLs(t *testing.T) {
 	})
 }
 
+// rclone tries to create its bucket, and goes on only after this answer.
+func TestANarrowedAccessKeyIsToldThatABucketForItsUploadsIsItsOwn(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.withTerms("ann", metadata.Terms{Policy: `{"Statement": ` + allow("PutObject", "bucket/ann/*") + `}`}).send("PUT /bucket", "").fails(s3error.BucketAlreadyOwnedByYou)
+	l.withTerms("ann", metadata.Terms{Policy: `{"Statement": ` + allow("GetObject", "bucket/*") + `}`}).send("PUT /bucket", "").fails(s3error.AccessDenied)
+}
+
 func TestANarrowedAccessKeySeesItsBucketsAndBeginsNoSession(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

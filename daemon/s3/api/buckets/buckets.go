@@ -53,8 +53,12 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 	if s3error.CodeOf(err) == s3error.BucketAlreadyOwnedByYou && inDefaultRegion && create.Tags == nil {
 		err = h.createAgain(r, create, err) // nil if the bucket is as requested, and else the same refusal
 	}
-	if s3error.CodeOf(err) == s3error.BucketAlreadyExists {
-		return h.refuseExisting(r)
+	code := s3error.CodeOf(err)
+	if (code == s3error.BucketAlreadyExists || code == s3error.AccessDenied) && h.isShared(r) {
+		return s3error.New(s3error.BucketAlreadyOwnedByYou, "Bucket %q exists already, and you may write to it.", r.Bucket)
+	}
+	if code == s3error.BucketAlreadyExists {
+		return s3error.New(code, "Bucket %q exists already. To use it with rclone, set no_check_bucket.", r.Bucket)
 	}
 	// Older masters cannot create a bucket with tags. Given UnsupportedArgument, Terraform sets the tags afterwards.
 	if _, tooOld := errors.AsType[*cluster.UpgradeError](err); tooOld && create.Tags != nil {
@@ -100,19 +104,16 @@ func (h *Handlers) createAgain(r *s3request.Request, create metadata.CreateBucke
 	return nil
 }
 
-// refuseExisting refuses to create a bucket that the caller does not own. rclone asks for that before it copies a file, and
-// goes on only if the bucket is said to be the caller's. Amazon says so to all users of the owner's account. Here those
+// isShared reports whether the bucket counts as the caller's. rclone tries to create a bucket before it copies a file, and
+// goes on only if it is told so. Amazon says so to all users of the owner's account. Here those
 // are the keys that may write to it. A bucket to which anybody may write could be a stranger's, and so does not count.
-func (h *Handlers) refuseExisting(r *s3request.Request) error {
+func (h *Handlers) isShared(r *s3request.Request) bool {
 	checkWrite := func(caller metadata.Caller) error {
 		_, err := h.metadata.Ask(r.Context(), metadata.Query{Caller: caller, Bucket: r.BucketRef(), Precheck: &metadata.Precheck{Action: policy.PutObject}})
 		return err
 	}
 	anybody := metadata.Caller{Address: r.Caller.Address, TLS: r.Caller.TLS}
-	if checkWrite(r.Caller) == nil && s3error.CodeOf(checkWrite(anybody)) == s3error.AccessDenied {
-		return s3error.New(s3error.BucketAlreadyOwnedByYou, "Bucket %q exists already, and you may write to it.", r.Bucket)
-	}
-	return s3error.New(s3error.BucketAlreadyExists, "Bucket %q exists already. To use it with rclone, set no_check_bucket.", r.Bucket)
+	return checkWrite(r.Caller) == nil && s3error.CodeOf(checkWrite(anybody)) == s3error.AccessDenied
 }
 
 var validRegion = regexp.MustCompile(`^[A-Za-z0-9._-]{0,63}$`)
