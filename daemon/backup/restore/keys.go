@@ -9,13 +9,12 @@ import (
 	"strings"
 
 	"weedd/daemon/backup"
-	"weedd/daemon/s3/access/manage"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
 )
 
-// ErrNoSuchKey says that ObjectOptions.ReplaceKeys names a key that the backup lacks.
-var ErrNoSuchKey = errors.New("the backup has no key")
+// ErrNoSuchName says that the backup lacks a key, a policy or a group that is to be replaced.
+var ErrNoSuchName = errors.New("the backup has no")
 
 // restoreKeys adds the backup's keys that the store lacks, if the operator asks for that, or if all
 // of S3 is restored into a store that has no keys of its own. It reports the keys that the store
@@ -78,12 +77,19 @@ func (r *settingsRestore) savedKeys(ctx context.Context) (saved []metadata.Key, 
 			return nil
 		},
 	})
-	for _, name := range r.opt.ReplaceKeys {
-		if err == nil && !slices.ContainsFunc(saved, func(k metadata.Key) bool { return k.Name == name }) {
-			err = fmt.Errorf("%w named %q", ErrNoSuchKey, name)
+	return saved, cmp.Or(err,
+		checkSaved("key", r.opt.ReplaceKeys, saved, func(k metadata.Key) string { return k.Name }),
+		checkSaved("policy", r.opt.ReplacePolicies, r.shared.policies, func(p metadata.NamedPolicy) string { return p.Name }),
+		checkSaved("group", r.opt.ReplaceGroups, r.shared.groups, func(g metadata.Group) string { return g.Name }))
+}
+
+func checkSaved[T any](kind string, names []string, saved []T, nameOf func(T) string) error {
+	for _, name := range names {
+		if !slices.ContainsFunc(saved, func(item T) bool { return nameOf(item) == name }) {
+			return fmt.Errorf("%w %s named %q", ErrNoSuchName, kind, name)
 		}
 	}
-	return saved, err
+	return nil
 }
 
 // areAmong reports whether each of keys was restored from saved, which is sorted by name. Equal
@@ -101,8 +107,8 @@ func areAmong(keys, saved []metadata.Key) bool {
 func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadata.Key, report bool) error {
 	same, err := r.hasSecretOf(ctx, present, saved)
 	rotated := present.Created.Equal(saved.Created)
-	if lacking := lackedBy(present, saved); same && !rotated && lacking != "" { // it was added by hand, and gets its rights back
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was added anew, and lacks %s that it has in the backup; --replace-key %[1]s restores them", saved.Name, lacking))
+	if same && !rotated { // it was added by hand or by a script, and gets its rights to buckets back
+		return r.reportDifferences(ctx, saved, present)
 	}
 	if same || err != nil {
 		return err
@@ -117,20 +123,39 @@ func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadat
 	return nil
 }
 
-// lackedBy names the kinds of things that only the saved key has, or returns "".
-func lackedBy(present, saved metadata.Key) string {
-	var kinds []string
-	policies := slices.Concat(manage.With(saved.Policies.Names, nil, present.Policies.Names), manage.With(saved.Attached, nil, present.Attached), manage.With(saved.Groups, nil, present.Groups))
-	if len(policies) > 0 {
-		kinds = append(kinds, "policies")
+// reportDifferences reports a key that was added anew, if it may do other things than the saved one.
+func (r *settingsRestore) reportDifferences(ctx context.Context, saved, present metadata.Key) error {
+	var own metadata.Answer
+	if len(present.Policies.Names) > 0 {
+		var err error
+		if own, err = r.store.Ask(ctx, metadata.Query{GetKey: &present.Name}); err != nil {
+			return err
+		}
 	}
-	isLacking := func(a metadata.AccessKey) bool {
-		return !slices.ContainsFunc(present.AccessKeys(), func(b metadata.AccessKey) bool { return a.ID == b.ID })
+	var differing []string
+	note := func(what string, isSame bool) {
+		if !isSame {
+			differing = append(differing, what)
+		}
 	}
-	if slices.ContainsFunc(saved.Further, isLacking) {
-		kinds = append(kinds, "access keys")
+	note("its policies", slices.Equal(own.Policies, r.policies[saved.Name]) && slices.Equal(present.Attached, saved.Attached))
+	note("its groups", slices.Equal(present.Groups, saved.Groups))
+	note("its access keys", present.Inactive == saved.Inactive && haveSameTerms(present.Further, saved.Further))
+	note("its right to all buckets", present.AllBuckets == saved.AllBuckets)
+	note("whether it is disabled", present.Disabled == saved.Disabled)
+	if len(differing) > 0 {
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was added anew, and differs from the backup's in %s; --replace-key %[1]s restores that one", saved.Name, strings.Join(differing, " and in ")))
 	}
-	return strings.Join(kinds, " and ")
+	return nil
+}
+
+// haveSameTerms reports whether two lists have the same access keys in any order, each as limited and as active.
+func haveSameTerms(these, those []metadata.AccessKey) bool {
+	return len(these) == len(those) && !slices.ContainsFunc(these, func(a metadata.AccessKey) bool {
+		return !slices.ContainsFunc(those, func(b metadata.AccessKey) bool {
+			return a.ID == b.ID && a.Inactive == b.Inactive && a.Terms.Equal(b.Terms)
+		})
+	})
 }
 
 // hasSecretOf reports whether a listed key has the access key and the secret of a saved one. If either
@@ -156,7 +181,7 @@ func (r *settingsRestore) putKey(ctx context.Context, put metadata.PutKey, prese
 	}
 	if foreign := r.shared.foreignOf(k.Attached, k.Groups); foreign != "" && !k.Disabled {
 		put.Key.Disabled = true
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is restored disabled, because its %s gives other rights here than in the backup; if it may have those: weedd s3 key enable %[1]s", k.Name, foreign))
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is restored disabled, because its %s gives other rights here than in the backup; to give it the backup's, restore with --replace-key %[1]s --replace-%[2]s; if it may have those here: weedd s3 key enable %[1]s", k.Name, foreign))
 	}
 	put.Policies = r.policies[k.Name]
 	put.Whole = k.IsNewerThanVersion4() || present.IsNewerThanVersion4() // otherwise it would needlessly rule out a downgrade

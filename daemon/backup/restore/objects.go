@@ -28,6 +28,8 @@ type ObjectOptions struct {
 	Keys bool
 	// ReplaceKeys names keys that get the access key and the secret of the backup, and their rights.
 	ReplaceKeys []string
+	// These name the policies and the groups that become as in the backup.
+	ReplacePolicies, ReplaceGroups []string
 	// NoLifecycle restores buckets as if the backup had no lifecycle rules.
 	NoLifecycle bool
 	// Repair only gives the store's objects the bytes that they have lost, which every restore does. Besides,

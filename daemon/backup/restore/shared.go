@@ -37,7 +37,7 @@ func (s *shared) foreignOf(policies, groups []string) string {
 
 // restoreShared adds the named policies and groups that the store lacks: all, or else those of some keys.
 func (r *settingsRestore) restoreShared(ctx context.Context, all bool, keys []metadata.Key) error {
-	var policies, groups []string
+	policies, groups := slices.Clone(r.opt.ReplacePolicies), slices.Clone(r.opt.ReplaceGroups)
 	for _, k := range keys {
 		policies, groups = append(policies, k.Attached...), append(groups, k.Groups...)
 	}
@@ -69,7 +69,7 @@ func (r *settingsRestore) restorePolicy(ctx context.Context, store manage.Admin,
 		return err
 	}
 	c := comparison{mark: metadata.PolicyMark(saved.Name), what: "policy " + saved.Name, wanted: wanted,
-		saved: saved.Created, present: present.Created, same: present.Text == saved.Text}
+		replace: slices.Contains(r.opt.ReplacePolicies, saved.Name), saved: saved.Created, present: present.Created, same: present.Text == saved.Text}
 	if !r.takesPlace(c) || r.opt.DryRun {
 		return nil
 	}
@@ -87,7 +87,8 @@ func (r *settingsRestore) restoreGroup(ctx context.Context, store manage.Admin, 
 		return err
 	}
 	same := slices.Equal(present.Attached, saved.Attached) && slices.Equal(present.Policies, saved.Policies) && present.Disabled == saved.Disabled
-	c := comparison{mark: metadata.GroupMark(saved.Name), what: "group " + saved.Name, wanted: wanted, saved: saved.Created, present: present.Created, same: same}
+	c := comparison{mark: metadata.GroupMark(saved.Name), what: "group " + saved.Name, wanted: wanted,
+		replace: slices.Contains(r.opt.ReplaceGroups, saved.Name), saved: saved.Created, present: present.Created, same: same}
 	if r.shared.foreignOf(saved.Attached, nil) != "" {
 		r.shared.foreign = append(r.shared.foreign, c.mark)
 	}
@@ -106,26 +107,27 @@ func (r *settingsRestore) restoreGroup(ctx context.Context, store manage.Admin, 
 type comparison struct {
 	mark           metadata.Mark
 	what           string
-	wanted         bool
+	wanted         bool // if the store lacks it
+	replace        bool
 	saved, present time.Time // of their creation; the latter is zero if the store has none
 	same           bool      // they give the same rights
 }
 
 // takesPlace reports whether the backup's version is to be stored, and else notes how the store differs. Like a key,
-// a policy or a group that exists stays as it is, unless only a declaration has brought it into a new store.
+// a policy or a group that exists stays as it is, unless it is to be replaced, or only a declaration has brought it into a new store.
 func (r *settingsRestore) takesPlace(c comparison) bool {
 	switch isMissing := c.present.IsZero(); {
-	case !c.wanted && isMissing && r.selection.Scope.Bucket == "":
-		r.shared.lacking = append(r.shared.lacking, c.what)
-	case !c.wanted:
-	case isMissing, r.marks.isFirst && slices.Contains(r.marks.present, c.mark):
+	case c.replace, c.wanted && isMissing, c.wanted && r.marks.isFirst && slices.Contains(r.marks.present, c.mark):
 		return true
+	case !c.wanted && r.selection.Scope.Bucket != "":
+	case isMissing:
+		r.shared.lacking = append(r.shared.lacking, c.what)
 	case c.same:
 	case c.present.Equal(c.saved):
-		r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("The %s has changed since the backup, and stays so, also for the keys that are restored.", c.what))
+		r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("The %s has changed since the backup, and stays so, also for the keys that are restored. --replace-%[1]s restores it.", c.what))
 	default:
 		r.shared.foreign = append(r.shared.foreign, c.mark)
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("%s is left out: the store has another of that name", c.what))
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("%s is left out: the store has another of that name, with other rights; --replace-%[1]s replaces that for all its keys", c.what))
 	}
 	return false
 }

@@ -20,13 +20,15 @@ import (
 type restoreOptions struct {
 	command.AdminFlags
 	sealedOptions
-	place       command.BackupFlags
-	dir         string
-	at          string
-	collections []string
-	replaceKeys []string
-	replication string
-	output      string
+	place           command.BackupFlags
+	dir             string
+	at              string
+	collections     []string
+	replaceKeys     []string
+	replacePolicies []string
+	replaceGroups   []string
+	replication     string
+	output          string
 
 	overwrite, keys, noLifecycle, repair, force, unproven, dryRun, json bool
 }
@@ -67,7 +69,7 @@ leaves them out.
 
 The keys of S3 are restored if you restore all of S3 into a cluster that has no keys, or if
 you give --keys. If the cluster has a key of the same name, that key keeps its access
-keys, unless you name it with --replace-key.
+keys, unless you name it with --replace-key. Named policies and groups are treated likewise.
 
 If the cluster still has an object, the command reads it and repairs any lost data, even
 if the object is locked. --repair does only that, and brings back nothing that was deleted
@@ -152,6 +154,8 @@ secrets, and keys that were left out are only reported.`,
 	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files and objects that have changed, and the settings of named buckets")
 	f.BoolVar(&opt.keys, "keys", false, "also restore the keys of S3 that the cluster lacks, even revoked ones")
 	f.StringArrayVar(&opt.replaceKeys, "replace-key", nil, "give the key of this name the backup's access keys and rights; may be repeated")
+	f.StringArrayVar(&opt.replacePolicies, "replace-policy", nil, "give the named policy of this name the backup's text; may be repeated")
+	f.StringArrayVar(&opt.replaceGroups, "replace-group", nil, "give the group of this name the backup's policies; may be repeated")
 	f.BoolVar(&opt.noLifecycle, "no-lifecycle", false, "restore buckets without their lifecycle rules, which may delete old objects at once")
 	f.BoolVar(&opt.repair, "repair", false, "only repair objects that have lost data; bring back nothing that was deleted")
 	f.StringVarP(&opt.output, "output", "o", "", "write the content of one file or object here instead; - is standard output")
@@ -180,6 +184,8 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 		return errors.New("that collection holds the objects of S3, which are restored by bucket and key; give s3:// instead of --collection")
 	case given("replace-key") && withoutS3:
 		return errors.New("--replace-key is for S3; example: weedd restore /mnt/backup s3:// --replace-key app")
+	case len(o.replacePolicies)+len(o.replaceGroups) > 0 && (withoutS3 || o.repair):
+		return errors.New("--replace-policy and --replace-group are for S3, without --repair; example: weedd restore /mnt/backup s3:// --replace-policy app")
 	case o.keys && withoutS3:
 		return errors.New("--keys is for S3; example: weedd restore /mnt/backup s3:// --keys")
 	case o.noLifecycle && withoutS3:

@@ -239,13 +239,14 @@ func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.
 	defer s.Close()
 	report, err := restore.Objects(c.cmd.Context(), c.cluster, c.cluster.S3(), s, restore.ObjectOptions{
 		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, ReplaceKeys: c.opt.replaceKeys,
+		ReplacePolicies: c.opt.replacePolicies, ReplaceGroups: c.opt.replaceGroups,
 		NoLifecycle: c.opt.noLifecycle, Repair: c.opt.repair, ListLost: c.listLost, DryRun: c.opt.dryRun, Progress: c.progress,
 	})
 	c.progress.Done()
 	switch {
 	case err == nil:
 		c.print(report)
-	case !volume.IsAny(err, restore.ErrNoS3, restore.ErrNoSuchKey) && !c.opt.dryRun:
+	case !volume.IsAny(err, restore.ErrNoS3, restore.ErrNoSuchName) && !c.opt.dryRun:
 		err = fmt.Errorf("the restore is not finished: %w; repeat the command to go on", command.EscapeError(err))
 	}
 	return report, err

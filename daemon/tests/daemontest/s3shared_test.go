@@ -93,12 +93,18 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 			t.Errorf("the access key ends at %v", end)
 		}
 
-		// A script has added the key again, but not its other access keys.
-		h.rebuild(declaringStaff(t, "DeleteObject"))
+		// A script has added the key and its group again, but with wider rights.
+		h.rebuild(declaringStaff(t, "PutBucketPolicy"))
 		h.manage("key add other")
-		h.restore(3, "--keys", "key ann was added anew, and lacks access keys")
-		h.restore(0, "--replace-key ann")
+		h.manage("key access add ann --access-key reader" + secret)
+		h.manage("key access add ann --access-key lent" + secret)
+		h.manage("policy detach keep --group staff")
+		h.restore(3, "", "key ann was added anew, and differs from the backup's in its access keys", "--replace-policy keep", "--replace-group staff")
+		h.restore(0, "--replace-key ann --replace-policy keep --replace-group staff")
 		wantS3Status(t, h.node(), reader, "GET /photos/a", http.StatusOK)
+		wantS3Status(t, h.node(), reader, "PUT /photos/a", http.StatusForbidden)
+		wantS3Status(t, h.node(), ann, "DELETE /photos/a", http.StatusForbidden)
+		h.restore(0, "")
 
 		// Somebody else's policy of that name gives no key of the backup its rights.
 		h.rebuild(s3BackupSettings)
