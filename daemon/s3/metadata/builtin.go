@@ -5,7 +5,6 @@ import (
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3error"
-	"weedd/daemon/s3/metadata/positional"
 )
 
 // SharedVersion is the protocol version that has introduced named policies, groups, and the terms of access keys.
@@ -30,18 +29,16 @@ func BuiltInPolicies() []NamedPolicy {
 	}
 }
 
-// builtInRows has the parsed form of each, encoded like a row. So each request gets a copy of its own.
-var builtInRows = sync.OnceValue(func() map[string][]byte {
-	rows := map[string][]byte{}
+var parsedBuiltIns = sync.OnceValue(func() map[string]*policy.OfKey {
+	byName := map[string]*policy.OfKey{}
 	for _, p := range BuiltInPolicies() {
-		parsed, _, _ := policy.ParseOfKey(SharedVersion, []KeyPolicy{{Name: p.Name, Text: p.Text}}) // a test checks that they are valid
-		rows[p.Name] = positional.Append(nil, parsed)
+		byName[p.Name], _, _ = policy.ParseOfKey(SharedVersion, []KeyPolicy{{Name: p.Name, Text: p.Text}}) // a test checks that they are valid
 	}
-	return rows
+	return byName
 })
 
 // IsBuiltIn reports whether the named policy is one of BuiltInPolicies.
-func IsBuiltIn(name string) bool { return builtInRows()[name] != nil }
+func IsBuiltIn(name string) bool { return parsedBuiltIns()[name] != nil }
 
 // ErrBuiltIn refuses to change or remove a policy that is built in.
 func ErrBuiltIn(name string) error {

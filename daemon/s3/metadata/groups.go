@@ -124,7 +124,7 @@ func (r *reader) joinShared(all *policy.OfKey, key Key) {
 	}
 	for _, name := range key.Groups {
 		g, first := need[Group](r, textKey(groupTable, name)), len(all.Statements)
-		if own, found := get[policy.OfKey](r, textKey(keyPolicyTable, groupPrefix+name)); found {
+		if own, found := r.sharedPolicy(groupPrefix + name); found {
 			all.Join(own, false, name)
 		}
 		for _, attached := range g.Attached {

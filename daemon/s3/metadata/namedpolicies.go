@@ -166,11 +166,14 @@ func checkNames(holder, what string, names []string, limit int) error {
 
 // parsedPolicy returns a named policy that is attached, and so exists.
 func (r *reader) parsedPolicy(name string) policy.OfKey {
-	row := textKey(keyPolicyTable, policyPrefix+name)
-	if encoded, isBuiltIn := builtInRows()[name]; isBuiltIn {
-		return decode[policy.OfKey](r, row, encoded)
+	if IsBuiltIn(name) {
+		return *parsedBuiltIns()[name]
 	}
-	return need[policy.OfKey](r, row)
+	parsed, found := r.sharedPolicy(policyPrefix + name)
+	if !found {
+		r.damaged(textKey(keyPolicyTable, policyPrefix+name), "it is missing")
+	}
+	return parsed
 }
 
 // selectPolicies answers Query.NamedPolicies. The first page begins with those that are built in.

@@ -49,16 +49,19 @@ var boundCases = []struct {
 	{ofKey("Deny", "s3:*", listsIf("StringNotLike", `"${jwt:sub}*"`)), subject(""), requests{list(Listing{Prefix: "k"})}, nil},
 }
 
-// bound returns a policy of a key as it is stored, read again, and bound to values.
+// bound returns a policy of a key as it is stored, read again, and bound to values. Another key has used it before.
 func bound(text string, values Variables) (*Policy, error) {
 	parsed, _, err := ParseOfKey(Newest, []Document{{"p", text}})
 	if err != nil {
 		return nil, err
 	}
-	var stored OfKey
+	var stored, ofOther, own OfKey
 	err = positional.Decode(positional.Append(nil, parsed), &stored)
-	stored.Bind(values)
-	return &stored.Policy, err
+	ofOther.Join(stored, true, "")
+	ofOther.Bind(Variables{Username: "other", Claims: subject("other").Claims})
+	own.Join(stored, true, "")
+	own.Bind(values)
+	return &own.Policy, err
 }
 
 func TestVariablesMatchOnlyTheirValues(t *testing.T) {

@@ -92,9 +92,13 @@ var withoutEscapes = strings.NewReplacer("${*}", "_", "${?}", "_").Replace
 
 // Bind replaces the variables in k by their values, which then match only themselves. A variable without a value
 // counts against the caller: it matches everything where a match leads to a refusal, and nothing elsewhere.
+// The policies that were joined to k stay as they are.
 func (k *OfKey) Bind(v Variables) {
 	for i := range k.Statements {
 		s := &k.Statements[i]
+		if !s.hasVariables() {
+			continue
+		}
 		bound, unbound := v.bind(s.Resources.Members, literal)
 		if s.Deny != s.Resources.Not {
 			for _, pattern := range unbound {
@@ -102,10 +106,17 @@ func (k *OfKey) Bind(v Variables) {
 			}
 		}
 		s.Resources.Members = bound
+		s.Conditions = slices.Clone(s.Conditions)
 		for j := range s.Conditions {
 			s.Conditions[j].bind(v, s.Deny)
 		}
 	}
+}
+
+func (s *Statement) hasVariables() bool {
+	hasOne := func(text string) bool { return strings.Contains(text, "${") }
+	return slices.ContainsFunc(s.Resources.Members, hasOne) ||
+		slices.ContainsFunc(s.Conditions, func(c Condition) bool { return slices.ContainsFunc(c.Values, hasOne) })
 }
 
 // bind is Bind for a condition; deny says whether it belongs to a statement that denies.
@@ -121,10 +132,9 @@ func (c *Condition) bind(v Variables, deny bool) {
 	}
 }
 
-// bind replaces the variables in texts by their values, as spell writes them. It overwrites texts. Those that have
+// bind replaces the variables in texts by their values, as spell writes them. Those that have
 // a variable without a value are returned as unbound, and end before it.
 func (v Variables) bind(texts []string, spell func(string) string) (bound, unbound []string) {
-	bound = texts[:0]
 	for _, text := range texts {
 		if expanded, complete := v.expand(text, spell); complete {
 			bound = append(bound, expanded)
