@@ -73,7 +73,7 @@ type ViewWork struct {
 	Waits   string `json:"waits,omitempty"` // what a repair waits for, if it cannot end by itself
 }
 
-// ViewSpace sums up the disks that work.
+// ViewSpace sums up the disks that work, and are not drained.
 type ViewSpace struct {
 	Available int64 `json:"available"` // bytes that copies and shards can take beside the reserves
 	Freeable  int64 `json:"freeable"`  // the part of these that compactions free when it is needed

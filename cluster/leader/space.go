@@ -53,11 +53,14 @@ func (s *spaceState) freeableOn(node volume.NodeID) (byDir map[string]int64) {
 	return byDir
 }
 
-// sum adds up the disks of the nodes that are alive. Each file system counts once.
-func (s *spaceState) sum(nodes []cluster.ViewNode, copies int) (space cluster.ViewSpace) {
+// sum adds up the disks of the nodes that are alive, but not those that are drained. Each file system counts once.
+func (s *spaceState) sum(nodes []cluster.ViewNode, copies int, drainOf func(volume.NodeID) volume.DrainOrder) (space cluster.ViewSpace) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	isUsable := func(n cluster.ViewNode, d volume.DiskReport) bool { return n.Alive && (d.Fenced == "" || d.Full) }
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n cluster.ViewNode) bool { return !n.Alive || drainOf(n.ID).Node })
+	isUsable := func(n cluster.ViewNode, d volume.DiskReport) bool {
+		return (d.Fenced == "" || d.Full) && !drainOf(n.ID).Has(d.Dir)
+	}
 	sharers := map[string]int64{} // how many directories each known file system has
 	for _, n := range nodes {
 		for _, d := range n.Disks {
@@ -80,8 +83,7 @@ func (s *spaceState) sum(nodes []cluster.ViewNode, copies int) (space cluster.Vi
 	}
 	space.Usable, space.Copies = usable(ofNodes, copies), copies
 	const usualWidth = 6 // of 4+2
-	alive := slices.DeleteFunc(slices.Clone(nodes), func(n cluster.ViewNode) bool { return !n.Alive })
-	width := max(min(len(alive), usualWidth), 1)
+	width := max(min(len(nodes), usualWidth), 1)
 	space.Even = int64(width) * usable(ofNodes, width)
 	return space
 }

@@ -30,8 +30,25 @@ func TestShardsCanTakeOnlyTheRoomThatEnoughNodesHave(t *testing.T) {
 		for _, bytes := range free {
 			nodes = append(nodes, cluster.ViewNode{Alive: true, Disks: []volume.DiskReport{{FreeB: bytes}}})
 		}
-		if got := new(spaceState).sum(nodes, 2).Even; got != want {
+		if got := new(spaceState).sum(nodes, 2, drains{}.of).Even; got != want {
 			t.Errorf("%v: %d, want %d", free, got, want)
+		}
+	}
+}
+
+type drains map[volume.NodeID]volume.DrainOrder
+
+func (d drains) of(id volume.NodeID) volume.DrainOrder { return d[id] }
+
+func TestWhatIsDrainedHasNoUsableSpace(t *testing.T) {
+	t.Parallel()
+	var nodes []cluster.ViewNode
+	for _, id := range []volume.NodeID{"a", "b", "c"} {
+		nodes = append(nodes, cluster.ViewNode{Node: volume.Node{ID: id}, Alive: true, Disks: []volume.DiskReport{{Dir: "/1", FreeB: 10}, {Dir: "/2", FreeB: 10}}})
+	}
+	for want, drained := range map[int64]drains{30: {}, 25: {"a": {Dirs: []string{"/2"}}}, 20: {"a": {Node: true}}} {
+		if got := new(spaceState).sum(nodes, 2, drained.of).Usable; got != want {
+			t.Errorf("%v: %d, want %d", drained, got, want)
 		}
 	}
 }

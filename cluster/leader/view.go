@@ -88,7 +88,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	}
 	const defaultCollection = ""
 	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
-	v.Space = t.space.sum(v.Nodes, usual.Copies())
+	v.Space = t.space.sum(v.Nodes, usual.Copies(), func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) })
 	t.fillShortfalls(&v, observed, cat, now)
 
 	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes), catalog: cat,
