@@ -85,6 +85,18 @@ func TestMCAdminTakesNoAccessKeyAwayToAddAUser(t *testing.T) {
 	l.ann.send("GET /", "").is(200)
 }
 
+func TestMCAdminDoesNotCallAnImportedAccountOfRootEnabled(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	root := l.adminKey()
+	l.command(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "ci", AccessKey: "hidden", Secret: "secret", Hidden: true, Disabled: true}}})
+	id := l.withTerms("ci", metadata.Terms{ServiceAccount: true}).signer.AccessKey
+	if info := root.open(root.mc("GET info-service-account?accessKey="+id, "")); !strings.Contains(info, `"accountStatus":"off"`) {
+		t.Error(info)
+	}
+	root.mcSealed("POST update-service-account?accessKey="+id, `{"newStatus": "on"}`).is(400, "weedd s3 key enable ci")
+}
+
 func TestMCAdminRefusesAPolicyWhoseDenialWouldNotHold(t *testing.T) {
 	t.Parallel()
 	root := newLab(t).adminKey()

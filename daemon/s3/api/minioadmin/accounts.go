@@ -91,11 +91,14 @@ func describeAccount(user *metadata.Key, a metadata.AccessKey) accountDocument {
 		AccessKey: a.ID, ParentUser: user.Name, AccountStatus: on, ImpliedPolicy: a.Terms.Policy == "", Policy: cmp.Or(a.Terms.Original, a.Terms.Policy),
 		Name: a.Terms.Title, Description: a.Terms.Description, Expiration: endOf(a.Terms), UserType: "Service Account", UserProvider: "builtin",
 	}
-	if a.Inactive {
+	if a.Inactive || awaitsReview(user) {
 		d.AccountStatus = off
 	}
 	return d
 }
+
+// awaitsReview reports whether a key is disabled and has only service accounts, like those of root after an import.
+func awaitsReview(key *metadata.Key) bool { return key.Disabled && key.Hidden }
 
 func describeAccounts(user *metadata.Key) []accountDocument {
 	list := []accountDocument{}
@@ -179,6 +182,8 @@ func updateAccount(c *call) (any, error) {
 		return nil, s3error.New(s3error.NotImplemented, "weedd can only enable or disable a service account. To change its secret, its policy or its end, remove it and add it again.")
 	case user.Admin && a.Terms.IsZero() && status == on:
 		return nil, refuseAdmin(user)
+	case awaitsReview(user) && status == on:
+		return nil, s3error.New(s3error.InvalidRequest, "The service account belongs to key %q, which is disabled. Check its rights, and run: weedd s3 key enable %[1]s", user.Name)
 	}
 	return noContent{}, c.Do(c.ctx, metadata.Command{SetAccessKey: &metadata.SetAccessKey{Key: user.Name, ID: a.ID, Inactive: status == off}})
 }
