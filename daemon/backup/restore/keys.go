@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"weedd/daemon/backup"
-	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/declaration"
 )
 
 // ErrNoSuchName says that the backup lacks a key, a policy or a group that is to be replaced.
@@ -46,22 +46,33 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *metadata.Sum
 	if err := r.restoreShared(ctx, wanted, slices.DeleteFunc(slices.Clone(saved), isKept)); err != nil {
 		return err
 	}
+	var puts []metadata.PutKey
 	for _, k := range saved {
 		switch {
-		case slices.Contains(r.opt.ReplaceKeys, k.Name):
-			err = r.putKey(ctx, metadata.PutKey{Key: k, Replace: true}, present[k.Name])
+		case !isKept(k):
+			puts = append(puts, metadata.PutKey{Key: k, Replace: true})
 		case r.keys[k.Name]:
-			err = r.compareKey(ctx, k, present[k.Name], whole || r.opt.Keys)
+			if err := r.compareKey(ctx, k, present[k.Name], whole || r.opt.Keys); err != nil {
+				return fmt.Errorf("key %s: %w", k.Name, err)
+			}
 		case wanted:
-			err = r.putKey(ctx, metadata.PutKey{Key: k}, metadata.Key{})
+			puts = append(puts, metadata.PutKey{Key: k})
 		case whole:
 			r.report.KeysLeftOut = append(r.report.KeysLeftOut, k.Name)
 		}
-		if err != nil {
-			return fmt.Errorf("key %s: %w", k.Name, err)
+	}
+	for _, k := range answer.Keys {
+		if whole && !r.sameStore && !r.isSaved(k.Name) && !k.Disabled && k.Name != declaration.KeyName {
+			r.report.UnknownKeys = append(r.report.UnknownKeys, k.Name)
 		}
 	}
-	return nil
+	return r.putKeys(ctx, puts, present)
+}
+
+// isSaved reports whether the backup has a key of that name.
+func (r *settingsRestore) isSaved(key string) bool {
+	_, found := r.policies[key]
+	return found
 }
 
 // savedKeys returns the keys of the backup, by name, and notes its marks, named policies and groups. It fails if one that is to be
@@ -107,11 +118,11 @@ func areAmong(keys, saved []metadata.Key) bool {
 func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadata.Key, report bool) error {
 	same, err := r.hasSecretOf(ctx, present, saved)
 	rotated := present.Created.Equal(saved.Created)
-	if same && !rotated { // it was added by hand or by a script, and gets its rights to buckets back
-		return r.reportDifferences(ctx, saved, present)
-	}
-	if same || err != nil {
+	if err != nil {
 		return err
+	}
+	if same {
+		return r.reportDifferences(ctx, saved, present, report)
 	}
 	r.namesakes[saved.Name] = !rotated
 	switch {
@@ -123,11 +134,19 @@ func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadat
 	return nil
 }
 
-// reportDifferences reports a key that was added anew, if it may do other things than the saved one.
-func (r *settingsRestore) reportDifferences(ctx context.Context, saved, present metadata.Key) error {
+// reportDifferences reports a key that may do other things than the saved one, whose secret it has. That is a problem if
+// it was added anew, by hand or by a script. Otherwise somebody has changed it since, and it is only listed with report.
+func (r *settingsRestore) reportDifferences(ctx context.Context, saved, present metadata.Key, report bool) error {
+	isAddedAnew := !present.Created.Equal(saved.Created)
+	if !isAddedAnew && !report {
+		return nil
+	}
+	hasSameAccessKeys, err := r.hasAccessKeysOf(ctx, present, saved)
+	if err != nil {
+		return err
+	}
 	var own metadata.Answer
 	if len(present.Policies.Names) > 0 {
-		var err error
 		if own, err = r.store.Ask(ctx, metadata.Query{GetKey: &present.Name}); err != nil {
 			return err
 		}
@@ -140,22 +159,37 @@ func (r *settingsRestore) reportDifferences(ctx context.Context, saved, present 
 	}
 	note("its policies", slices.Equal(own.Policies, r.policies[saved.Name]) && slices.Equal(present.Attached, saved.Attached))
 	note("its groups", slices.Equal(present.Groups, saved.Groups))
-	note("its access keys", present.Inactive == saved.Inactive && haveSameTerms(present.Further, saved.Further))
+	note("its access keys", hasSameAccessKeys)
 	note("its right to all buckets", present.AllBuckets == saved.AllBuckets)
 	note("whether it is disabled", present.Disabled == saved.Disabled)
-	if len(differing) > 0 {
+	note("whether it is an admin", present.Admin == saved.Admin)
+	note("its creation of buckets", present.MayCreate == saved.MayCreate && present.OwnerlessBuckets == saved.OwnerlessBuckets)
+	note("its limits", present.RequestLimit == saved.RequestLimit && present.BucketLimit == saved.BucketLimit)
+	note("its trust rules", slices.EqualFunc(present.Trust, saved.Trust, metadata.TrustRule.Equal))
+	switch {
+	case len(differing) == 0:
+	case isAddedAnew:
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was added anew, and differs from the backup's in %s; --replace-key %[1]s restores that one", saved.Name, strings.Join(differing, " and in ")))
+	default:
+		r.report.ChangedKeys = append(r.report.ChangedKeys, saved.Name)
 	}
 	return nil
 }
 
-// haveSameTerms reports whether two lists have the same access keys in any order, each as limited and as active.
-func haveSameTerms(these, those []metadata.AccessKey) bool {
-	return len(these) == len(those) && !slices.ContainsFunc(these, func(a metadata.AccessKey) bool {
-		return !slices.ContainsFunc(those, func(b metadata.AccessKey) bool {
+// hasAccessKeysOf reports whether a listed key has just the access keys of a saved one, each with its secret, as limited and as active.
+func (r *settingsRestore) hasAccessKeysOf(ctx context.Context, listed, saved metadata.Key) (bool, error) {
+	for _, a := range listed.Further {
+		i := slices.IndexFunc(saved.Further, func(b metadata.AccessKey) bool {
 			return a.ID == b.ID && a.Inactive == b.Inactive && a.Terms.Equal(b.Terms)
 		})
-	})
+		if i < 0 {
+			return false, nil
+		}
+		if same, err := r.hasSecretOf(ctx, listed.WithFirst(a), saved.WithFirst(saved.Further[i])); !same {
+			return false, err
+		}
+	}
+	return listed.Inactive == saved.Inactive && len(listed.Further) == len(saved.Further), nil
 }
 
 // hasSecretOf reports whether a listed key has the access key and the secret of a saved one. If either
@@ -166,41 +200,4 @@ func (r *settingsRestore) hasSecretOf(ctx context.Context, listed, saved metadat
 	}
 	answer, err := r.store.Ask(ctx, metadata.Query{Secret: &listed.AccessKey})
 	return err == nil && (answer.Key.Secret == saved.Secret || answer.Key.Secret == ""), err
-}
-
-// putKey stores a key of the backup; present is zero if the store has none of its name. The key's rights
-// return with it, unless only its secret had changed.
-func (r *settingsRestore) putKey(ctx context.Context, put metadata.PutKey, present metadata.Key) error {
-	k := put.Key
-	for _, a := range k.AllAccessKeys() {
-		if a.Sealed != "" {
-			r.namesakes[k.Name] = r.keys[k.Name]
-			r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is left out: its secret was encrypted with the encryption key %s, and cannot be decrypted", k.Name, a.Sealed.Key()))
-			return nil
-		}
-	}
-	if foreign := r.shared.foreignOf(k.Attached, k.Groups); foreign != "" && !k.Disabled {
-		put.Key.Disabled = true
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is restored disabled, because its %s gives other rights here than in the backup; to give it the backup's, restore with --replace-key %[1]s --replace-%[2]s; if it may have those here: weedd s3 key enable %[1]s", k.Name, foreign))
-	}
-	put.Policies = r.policies[k.Name]
-	put.Whole = k.IsNewerThanVersion4() || present.IsNewerThanVersion4() // otherwise it would needlessly rule out a downgrade
-	err := r.do(ctx, metadata.Command{PutKey: &put})
-	if s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the answer to an earlier attempt may be lost
-		if answer, failed := r.store.Ask(ctx, metadata.Query{Secret: &k.AccessKey}); failed == nil && answer.Key.Name == k.Name && answer.Key.Secret == k.Secret {
-			err = nil
-		}
-	}
-	switch {
-	case err == nil:
-		r.keys[k.Name], r.added[k.Name] = true, !present.Created.Equal(k.Created)
-		r.report.Keys++
-		r.report.Warnings = append(r.report.Warnings, metadata.DenialWarnings(k.Name, put.Policies)...)
-	case !concernsOneObject(err):
-		return err
-	default:
-		r.namesakes[k.Name] = r.keys[k.Name]
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was refused: %v", k.Name, err))
-	}
-	return nil
 }

@@ -81,6 +81,10 @@ type ObjectReport struct {
 	WithoutRights []string `json:"without_rights,omitempty"`
 	// RotatedKeys have got another secret since the backup, and keep it.
 	RotatedKeys []string `json:"rotated_keys,omitempty"`
+	// ChangedKeys have got other rights, limits or further access keys since the backup, and keep them.
+	ChangedKeys []string `json:"changed_keys,omitempty"`
+	// UnknownKeys are the enabled keys of another store that the backup lacks. A script may have added what was removed before it.
+	UnknownKeys []string `json:"unknown_keys,omitempty"`
 	// Withdrawn are the declared key and buckets that had been removed before the backup, and now are again.
 	Withdrawn []string `json:"withdrawn,omitempty"`
 	// OtherSettings are the buckets whose settings differ from the backup's, and stay as they are.

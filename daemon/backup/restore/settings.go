@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 
 	"weedd/daemon/s3/access/policy"
@@ -80,18 +79,10 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *metadata.Buc
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("nothing was restored into bucket %s, because it lacks the backup's %s; "+
 			"turn that on, or restore the whole bucket with --overwrite", saved.Name, lacking))
 	}
-	if r.mayBeRolledBack && slices.Contains(r.report.OtherSettings, saved.Name) && mayPublish(present, saved) {
+	if slices.Contains(r.report.OtherSettings, saved.Name) && !r.checkAccess(present, &chosen, saved) {
 		target.isSkipped = true
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("nothing was restored into bucket %s, because it is public by a setting that the backup lacks, "+
-			"and the recovery may have brought that back; make it private, or restore the whole bucket with --overwrite", saved.Name))
 	}
 	return target, r.restoreCopies(ctx, saved.Name)
-}
-
-// mayPublish reports whether the present bucket may show everybody what the saved one did not.
-func mayPublish(present, saved *metadata.Bucket) bool {
-	hasSameAccess := present.Policy == saved.Policy && present.ACL == saved.ACL && reflect.DeepEqual(present.PublicAccess, saved.PublicAccess)
-	return present.PublicBy() != "" && !hasSameAccess
 }
 
 func isEmpty(b *metadata.Bucket) bool {

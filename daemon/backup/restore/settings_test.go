@@ -98,25 +98,76 @@ func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
 	}
 }
 
-func TestNothingIsRestoredIntoABucketThatARollbackHasMadePublic(t *testing.T) {
+// restoreInto restores the settings of saved into a bucket that has those of present, and holds no object.
+func restoreInto(t *testing.T, r *settingsRestore, present *metadata.UpdateBucket, saved metadata.Bucket, isAddedAnew bool) targetBucket {
+	t.Helper()
+	r.store, r.selection, r.report = emptyStore{metadata: metatest.New()}, &ObjectSelection{}, &ObjectReport{}
+	r.keys, r.policies = map[string]bool{"ann": true, "new": true}, map[string][]metadata.KeyPolicy{"ann": nil}
+	photos, created := metadata.BucketRef{Name: "photos"}, time.Unix(1e9, 0).UTC()
+	for _, c := range []metadata.Command{
+		{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "ann", AccessKey: "ann", Secret: "secret"}}},
+		{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "new", AccessKey: "new", Secret: "secret"}}},
+		{Bucket: photos, CreateBucket: &metadata.CreateBucket{Created: created}}, {Bucket: photos, UpdateBucket: present},
+	} {
+		if _, err := r.store.Do(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	saved.Name = photos.Name
+	if !isAddedAnew {
+		saved.Created = created
+	}
+	target, err := r.restoreBucket(t.Context(), &saved)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return target
+}
+
+func TestNothingIsRestoredIntoABucketThatARollbackOrAScriptHasMadePublic(t *testing.T) {
 	for _, c := range []struct {
-		isRecovered, overwrite bool
-		savedACL               rights.ACL
-		isSkipped              bool
+		isRecovered, isAddedAnew, overwrite bool
+		savedACL                            rights.ACL
+		isSkipped                           bool
 	}{
 		{isRecovered: true, isSkipped: true},
 		{isRecovered: true, savedACL: rights.PublicRead},
 		{isRecovered: true, overwrite: true},
+		{isAddedAnew: true, isSkipped: true},
+		{isAddedAnew: true, savedACL: rights.PublicRead},
+		{isAddedAnew: true, overwrite: true},
 		{},
 	} {
-		store := emptyStore{metadata: metatest.New()}
-		if _, err := store.Do(t.Context(), metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, CreateBucket: &metadata.CreateBucket{ACL: rights.PublicRead}}); err != nil {
-			t.Fatal(err)
+		r := &settingsRestore{opt: ObjectOptions{Overwrite: c.overwrite}, mayBeRolledBack: c.isRecovered}
+		target := restoreInto(t, r, &metadata.UpdateBucket{ACL: new(rights.PublicRead)}, metadata.Bucket{ACL: c.savedACL}, c.isAddedAnew)
+		if target.isSkipped != c.isSkipped || r.report.IsComplete() == c.isSkipped {
+			t.Errorf("%+v: %+v, %+v", c, target, r.report)
 		}
-		r := settingsRestore{store: store, selection: &ObjectSelection{}, opt: ObjectOptions{Overwrite: c.overwrite}, report: &ObjectReport{}, mayBeRolledBack: c.isRecovered}
-		target, err := r.restoreBucket(t.Context(), &metadata.Bucket{Name: "photos", ACL: c.savedACL})
-		if err != nil || target.isSkipped != c.isSkipped || r.report.IsComplete() == c.isSkipped {
-			t.Errorf("%+v: %+v, %v, %+v", c, target, err, r.report)
+	}
+}
+
+func TestABucketThatWasAddedAnewIsReportedIfItMayAllowMore(t *testing.T) {
+	const forAnn = `{"Statement": {"Effect": "Allow", "Principal": {"AWS": "ann"}, "Action": "s3:*", "Resource": "arn:aws:s3:::photos/*"}}`
+	for _, c := range []struct {
+		present metadata.UpdateBucket
+		saved   metadata.Bucket
+		by      string
+	}{
+		{metadata.UpdateBucket{Policy: new(forAnn)}, metadata.Bucket{}, "its policy"},
+		{metadata.UpdateBucket{Owner: new("ann")}, metadata.Bucket{Grants: map[string]rights.Right{"ann": rights.Write}}, "the right of key ann"},
+		{metadata.UpdateBucket{Ownership: new(rights.BucketOwnerPreferred)}, metadata.Bucket{Ownership: rights.BucketOwnerEnforced}, "its ownership"},
+		{metadata.UpdateBucket{PublicAccess: &metadata.PublicAccessChange{Block: &rights.PublicAccessBlock{}}},
+			metadata.Bucket{PublicAccess: &rights.PublicAccessBlock{IgnorePublicACLs: true}}, "its public access block"},
+		{metadata.UpdateBucket{Owner: new("new")}, metadata.Bucket{}, ""},
+		{metadata.UpdateBucket{Quota: &metadata.Quota{Bytes: 1}}, metadata.Bucket{Policy: forAnn}, ""},
+	} {
+		for _, isAddedAnew := range []bool{false, true} {
+			r := &settingsRestore{}
+			restoreInto(t, r, &c.present, c.saved, isAddedAnew)
+			problems := strings.Join(r.report.Problems, "\n")
+			if want := isAddedAnew && c.by != ""; r.report.IsComplete() == want || want && !strings.Contains(problems, ", by "+c.by+";") {
+				t.Errorf("added anew %t, want %q: %s", isAddedAnew, c.by, problems)
+			}
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/upkeep/collector"
+	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/s3/upkeep/s3backup"
 	"weedd/volume"
@@ -334,7 +336,7 @@ func (c objectsCommand) printCounts(r restore.ObjectReport) {
 	}
 }
 
-// printKeys names the keys whose holders are locked out. again returns the command with more flags.
+// printKeys names the keys that are not as in the backup. again returns the command with more flags.
 func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string) string) {
 	for _, warning := range r.Warnings {
 		p.linef("warning: %s", warning)
@@ -350,6 +352,14 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 		p.linef("keys that have another secret than in the backup, and keep it: %s", nameSome(r.RotatedKeys, len(r.RotatedKeys)))
 		p.linef("  to give one the backup's secret, even if that has leaked: %s", again("--replace-key", "NAME"))
 	}
+	if len(r.ChangedKeys) > 0 {
+		p.linef("keys that have other rights or access keys than in the backup, and keep them: %s", nameSome(r.ChangedKeys, len(r.ChangedKeys)))
+		p.linef("  to give one the backup's, even revoked ones: %s", again("--replace-key", "NAME"))
+	}
+	if len(r.UnknownKeys) > 0 {
+		p.linef("warning: keys that the backup lacks keep their rights, also to what was restored: %s", nameSome(r.UnknownKeys, len(r.UnknownKeys)))
+		p.linef("  if a script has added one that you had removed: weedd s3 key remove NAME")
+	}
 	if len(r.OtherKeys) == 0 {
 		return
 	}
@@ -362,6 +372,9 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 		flags = append(flags, "--replace-key", name)
 	}
 	p.linef("  to restore them with their rights, which ends the secrets of the cluster's keys: %s", again(flags...))
+	if slices.Contains(r.OtherKeys, declaration.KeyName) {
+		p.linef("  %s is the root user of your configuration; leave it out to keep its present password", declaration.KeyName)
+	}
 }
 
 func printOtherBackups(p linePrinter, numbers []uint64) {

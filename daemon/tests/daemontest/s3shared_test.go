@@ -93,6 +93,9 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 			t.Errorf("the access key ends at %v", end)
 		}
 
+		h.manage("key access remove ann reader")
+		h.restore(0, "", "than in the backup, and keep them: ann")
+
 		// A script has added the key and its group again, but with wider rights.
 		h.rebuild(declaringStaff(t, "PutBucketPolicy"))
 		h.manage("key add other")
@@ -111,5 +114,44 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 		h.manage("policy put keep " + fileOf(t, sharedPolicy("Allow", "*")))
 		h.restore(3, "", "policy keep is left out", "key ann is restored disabled")
 		wantS3Status(t, h.node(), ann, "DELETE /photos/a", http.StatusForbidden)
+	})
+}
+
+func TestARestoreNamesWhatAScriptHasBroughtBack(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		ann, moved := signerOf("ann", "the-secret"), signerOf("moved", "the-secret")
+		secret := " --secret-file " + fileOf(t, ann.Secret)
+		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, s3BackupSettings))}
+		runScript := func() {
+			for _, name := range []string{"ann", "former", "yan", "zoe"} {
+				h.manage("key add " + name + " --access-key " + name + secret)
+			}
+			h.manage("key access add zoe --access-key moved" + secret)
+			h.manage("key access add yan --access-key leaked" + secret)
+			h.manage("bucket add photos --acl public-read")
+			h.manage("key set ann --write photos")
+		}
+		runScript()
+		wantS3Status(t, h.node(), ann, "PUT /photos/a", http.StatusOK)
+		h.manage("key remove former")
+		h.manage("key access remove zoe moved")
+		h.manage("key access add ann --access-key moved" + secret)
+		h.manage("key access remove yan leaked")
+		h.manage("key access add yan --access-key leaked --secret-file " + fileOf(t, "a-new-secret"))
+		h.manage("bucket set photos --acl private")
+		h.manage("key set ann --read photos")
+		h.manage("key set zoe --request-limit 100")
+		h.run(0, h.backupLine())
+
+		h.rebuild(s3BackupSettings)
+		runScript()
+		h.restore(3, "", "also to what was restored: former", "nothing was restored into bucket photos, because it is public",
+			"key yan was added anew, and differs from the backup's in its access keys;", "key zoe was added anew, and differs from the backup's in its access keys and in its limits")
+		wantS3Status(t, h.node(), ann, "GET /photos/a", http.StatusNotFound)
+		h.manage("bucket set photos --acl private")
+		h.restore(3, "--replace-key ann", "weedd s3 key access remove zoe moved", "may allow more than the backup's, by the right of key ann")
+		h.restore(0, "s3:// --replace-key ann --replace-key zoe --replace-key yan --overwrite")
+		wantS3Status(t, h.node(), moved, "GET /photos/a", http.StatusOK)
+		wantS3Status(t, h.node(), ann, "PUT /photos/a", http.StatusForbidden)
 	})
 }
