@@ -175,3 +175,29 @@ func TestVolumesAreScrubbedInTheirTime(t *testing.T) {
 		c.scrubbed("b", 7, time.Now())
 	})
 }
+
+// Drops of copies, compactions and operators wait for requested passes, and a periodic one over a large volume takes hours.
+func TestARequestedPassHurriesThePeriodicOneBeforeIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start2(t)
+		for k := 6; k < 86; k++ {
+			c.node("a").mustPut(t, fileID(7, k), strings.Repeat("x", 100<<10))
+		}
+		c.scrub = 24 * time.Hour
+		fs := c.node("a").fs
+		c.halt("a")
+		c.boot("a", fs)
+		c.eventually("the periodic pass runs", func() bool {
+			status := c.node("a").ScrubStatus()
+			return len(status) == 1 && status[0].Running
+		})
+		asked := time.Now()
+		if _, err := c.node("a").ScrubNow(7); err != nil {
+			t.Fatal(err)
+		}
+		if took := c.scrubbed("a", 7, asked).Done.Sub(asked); took > time.Second { // the periodic pass alone would take 2 s
+			t.Errorf("it took %v", took)
+		}
+	})
+}

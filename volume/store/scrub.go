@@ -17,11 +17,9 @@ import (
 
 // ScrubOptions has the options of Scrubber.Scrub.
 type ScrubOptions struct {
-	Rate int64 // bytes a second; 0 is as fast as it goes
-	// BusyRate takes the place of Rate while IsBusy, which may be nil, reports true.
-	BusyRate  int64
-	IsBusy    func() bool
-	FromStart bool // from the beginning, not from where the last pass was interrupted
+	Rate      int64        // bytes a second; 0 is as fast as it goes
+	RateNow   func() int64 // takes the place of Rate; may be nil
+	FromStart bool         // from the beginning, not from where the last pass was interrupted
 	// Repair fetches the bytes of a bad record from another copy;
 	// volume.ErrCorrupt means that no copy has good ones. If it is nil nothing is
 	// repaired.
@@ -33,7 +31,7 @@ type ScrubOptions struct {
 }
 
 func (o ScrubOptions) newThrottle() *throttle {
-	return &throttle{rate: o.Rate, busyRate: o.BusyRate, isBusy: o.IsBusy}
+	return &throttle{rate: o.Rate, rateNow: o.RateNow}
 }
 
 // ErrOthersDown is the error of Scrub.Repair if only copies that are down may have good bytes.

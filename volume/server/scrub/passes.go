@@ -178,8 +178,7 @@ func (sc *Scrubber) knowsHolders(v store.Served) bool {
 }
 
 // scrub makes one pass over a volume, and records the damage that it finds. A requested pass starts at the
-// beginning and runs fast. A periodic one continues where the last one stopped. It is twice as fast as the period
-// needs, but only just fast enough while the disks are busy.
+// beginning and runs fast. A periodic one continues where the last one stopped.
 func (sc *Scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 	id := v.ID()
 	sc.mu.Lock()
@@ -198,8 +197,7 @@ func (sc *Scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 	if requested {
 		o.Rate = scrubRateRequested
 	} else {
-		o.Rate = max(2*sc.neededRate, scrubRateMin) // only this goroutine plans
-		o.BusyRate, o.IsBusy = max(sc.neededRate+sc.neededRate/8, scrubRateBusyMin), sc.opts.IsBusy
+		o.RateNow = sc.periodicRate
 	}
 	var err error
 	switch v := v.(type) {
@@ -209,6 +207,21 @@ func (sc *Scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 		err = sc.opts.Store.ScrubForeign(ctx, v, o)
 	}
 	sc.endPass(ctx, id, requested, found, err)
+}
+
+// periodicRate is twice what the period needs, but only just enough while the disks are busy. The pass hurries while a
+// requested one waits for its end.
+func (sc *Scrubber) periodicRate() int64 {
+	sc.mu.Lock()
+	needed, isAwaited := sc.neededRate, len(sc.requested) > 0
+	sc.mu.Unlock()
+	switch {
+	case isAwaited:
+		return max(2*needed, scrubRateRequested)
+	case sc.opts.IsBusy != nil && sc.opts.IsBusy():
+		return max(needed+needed/8, scrubRateBusyMin)
+	}
+	return max(2*needed, scrubRateMin)
 }
 
 // addProblem adds damage to the report of the running pass.
