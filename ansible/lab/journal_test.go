@@ -77,7 +77,7 @@ var (
 	// migrated is for volumes that are adopted, with a stop of all hosts before or afterwards.
 	migrated = slices.Concat(warnings.ForeignCopiesDiffer, warnings.ForeignSurplus, warnings.AllStopped, restarted)
 	// powerLost includes disk trouble, because the lab fails the disks a moment before it kills the host.
-	powerLost = slices.Concat(warnings.Died, warnings.DiskTrouble)
+	powerLost = slices.Concat(warnings.Died, warnings.DiskTrouble, []string{warnings.LedgerLost})
 	// hostLost is for a host that loses power and its disks.
 	hostLost = slices.Concat(powerLost, warnings.StateLost)
 	// diskLost is for a disk that hangs or fails. The host may have to be stopped by force.

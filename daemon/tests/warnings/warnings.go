@@ -115,9 +115,7 @@ var (
 		"checksums of the shards cannot be used",
 	)
 	// HostDiskLost is for one of the disks of a host with the key disks, which takes its node with it.
-	HostDiskLost = with(slices.Concat(Died, DiskTrouble, RecordDamaged, RaftStateLost), "a disk of the store is out of use",
-		"could not record a failed copy", // the ledger is on that disk too
-	)
+	HostDiskLost = with(slices.Concat(Died, DiskTrouble, RecordDamaged, RaftStateLost), "a disk of the store is out of use", LedgerLost)
 	// StateLost is for a data directory that was lost.
 	StateLost = with(dataLost,
 		"volumes taken over at an operator's request",
@@ -176,5 +174,8 @@ const (
 	copyMissing     = "copy is missing on this node"
 	copySetAside    = "copy set aside"
 )
+
+// LedgerLost is for a copy that fails together with the disk of its node's ledger.
+const LedgerLost = "could not record a failed copy"
 
 func with(cause []string, messages ...string) []string { return slices.Concat(cause, messages) }
