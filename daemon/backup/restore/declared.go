@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"weedd/daemon/backup"
 	"weedd/daemon/s3/access/policy"
@@ -14,6 +15,7 @@ import (
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/volume"
+	"weedd/volume/base/pace"
 )
 
 // A new cluster has the keys and the buckets of its configuration before a restore can begin. The first
@@ -25,13 +27,16 @@ type marks struct {
 	unknown        bool // the masters are too old for marks
 	isFirst        bool // the store has only what was declared, and what this restore has brought before
 	restoresKeys   bool
+
+	yielding   []string // the names of the declared keys that give way
+	successors []string // and of the backup's keys that take their places
 }
 
 // yieldToBackup handles the keys that the new cluster's configuration has declared. If this is the
-// first restore into the store, it deletes each of which the backup has its own version.
+// first restore into the store, each gives way of which the backup has its own version.
 // givesWay may change the backup's version in saved.
 //
-// keys are those that the store has. It returns those that are left.
+// keys are those that the store has. It returns those that stay; replaceDeclared deletes the others.
 func (r *settingsRestore) yieldToBackup(ctx context.Context, keys, saved []metadata.Key) ([]metadata.Key, error) {
 	answer, err := r.store.Ask(ctx, metadata.Query{Marks: new(struct{})})
 	r.marks.unknown = errors.Is(err, volume.ErrBadRequest)
@@ -50,16 +55,61 @@ func (r *settingsRestore) yieldToBackup(ctx context.Context, keys, saved []metad
 		return keys, err
 	}
 	for _, key := range declared {
-		if !r.givesWay(key, saved) {
+		if r.givesWay(key, saved) {
+			r.marks.yielding = append(r.marks.yielding, key.Name)
+		} else {
 			left = append(left, key)
-			continue
-		}
-		err := r.do(ctx, metadata.Command{DeleteKey: &key.Name})
-		if err != nil && s3error.CodeOf(err) != s3error.NoSuchEntity { // the answer to an earlier attempt may be lost
-			return nil, err
 		}
 	}
-	return left, nil
+	return left, r.reportLostSecrets(ctx, keys)
+}
+
+// replaceGrace is how long replaceDeclared may go on after the restore was interrupted.
+const replaceGrace = 30 * time.Second
+
+// replaceDeclared deletes the declared keys that give way, and stores their successors. In between only this process
+// has the declared secrets, so an interruption waits for the end.
+func (r *settingsRestore) replaceDeclared(ctx context.Context, successors []metadata.PutKey, present map[string]metadata.Key) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() {
+		pace.Sleep(lasting, replaceGrace)
+		cancel()
+	})
+	defer stop()
+	for _, name := range r.marks.yielding {
+		err := r.do(lasting, metadata.Command{DeleteKey: &name})
+		if err != nil && s3error.CodeOf(err) != s3error.NoSuchEntity { // the answer to an earlier attempt may be lost
+			return fmt.Errorf("the declared key %s: %w", name, err)
+		}
+	}
+	return r.putKeys(lasting, successors, present)
+}
+
+// reportLostSecrets warns if none of the store's keys has a secret that was declared here, and is new to the backup.
+// That is so if an earlier restore was killed in replaceDeclared.
+func (r *settingsRestore) reportLostSecrets(ctx context.Context, keys []metadata.Key) error {
+	lost := slices.DeleteFunc(slices.Clone(r.marks.present), func(m metadata.Mark) bool { return !m.IsOfKey() || slices.Contains(r.marks.saved, m) })
+	if len(lost) == 0 {
+		return nil
+	}
+	for _, key := range keys {
+		for _, a := range key.AccessKeys() {
+			answer, err := r.store.Ask(ctx, metadata.Query{Secret: &a.ID})
+			if err != nil {
+				return err
+			}
+			lost = slices.DeleteFunc(lost, func(m metadata.Mark) bool { return m == metadata.KeyMark(a.ID, answer.Key.Secret) })
+		}
+	}
+	if len(lost) > 0 {
+		r.report.Warnings = append(r.report.Warnings, "No key has a secret that this store's configuration has declared, as after a restore was killed. "+
+			"So the backup's secret may work in its place. To end that, declare another secret, and restart the masters.")
+	}
+	return nil
 }
 
 func (r *settingsRestore) restoreMark() metadata.Mark {
@@ -102,6 +152,9 @@ func (r *settingsRestore) givesWay(declared metadata.Key, saved []metadata.Key) 
 	case known, slices.Contains(r.opt.ReplaceKeys, saved[i].Name):
 	case declared.Name == declaration.KeyName || declared.Name == saved[i].Name: // only that of s3.access_key takes another's place
 		saved[i] = withDeclaredSecret(saved[i], declared)
+	}
+	if i >= 0 {
+		r.marks.successors = append(r.marks.successors, saved[i].Name)
 	}
 	return true
 }

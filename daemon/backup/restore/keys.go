@@ -66,7 +66,12 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *metadata.Sum
 			r.report.UnknownKeys = append(r.report.UnknownKeys, k.Name)
 		}
 	}
-	return r.putKeys(ctx, puts, present)
+	isSuccessor := func(put metadata.PutKey) bool { return slices.Contains(r.marks.successors, put.Key.Name) }
+	successors := slices.DeleteFunc(slices.Clone(puts), func(put metadata.PutKey) bool { return !isSuccessor(put) })
+	if err := r.replaceDeclared(ctx, successors, present); err != nil {
+		return err
+	}
+	return r.putKeys(ctx, slices.DeleteFunc(puts, isSuccessor), present)
 }
 
 // isSaved reports whether the backup has a key of that name.

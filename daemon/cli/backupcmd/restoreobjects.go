@@ -353,8 +353,8 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 		p.linef("  to give one the backup's secret, even if that has leaked: %s", again("--replace-key", "NAME"))
 	}
 	if len(r.ChangedKeys) > 0 {
-		p.linef("keys that have other rights or access keys than in the backup, and keep them: %s", nameSome(r.ChangedKeys, len(r.ChangedKeys)))
-		p.linef("  to give one the backup's, even revoked ones: %s", again("--replace-key", "NAME"))
+		p.linef("keys that have another state, other rights or other access keys than in the backup, and keep them: %s", nameSome(r.ChangedKeys, len(r.ChangedKeys)))
+		p.linef("  to make one as in the backup, even with what you have revoked: %s", again("--replace-key", "NAME"))
 	}
 	if len(r.UnknownKeys) > 0 {
 		p.linef("warning: keys that the backup lacks keep their rights, also to what was restored: %s", nameSome(r.UnknownKeys, len(r.UnknownKeys)))

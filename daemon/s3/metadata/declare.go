@@ -21,10 +21,16 @@ type Mark string
 // KeyMark returns the mark which says that an access key was declared with this secret. It is a hash of both.
 func KeyMark(accessKey, secret string) Mark {
 	sum := sha256.Sum256([]byte(accessKey + "\x00" + secret))
-	return Mark("key:" + hex.EncodeToString(sum[:]))
+	return Mark(keyMarkPrefix + hex.EncodeToString(sum[:]))
 }
 
-const bucketMarkPrefix = "bucket:"
+const (
+	keyMarkPrefix    = "key:"
+	bucketMarkPrefix = "bucket:"
+)
+
+// IsOfKey reports whether KeyMark has made m.
+func (m Mark) IsOfKey() bool { return strings.HasPrefix(string(m), keyMarkPrefix) }
 
 // BucketMark says that a bucket was declared.
 func BucketMark(name string) Mark { return Mark(bucketMarkPrefix + name) }
