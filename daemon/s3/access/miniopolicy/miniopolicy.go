@@ -87,7 +87,7 @@ func (p Policy) IsEmpty() bool { return len(p.statements) == 0 }
 // Text returns p as a policy of weedd. That needs a statement, so an empty one allows only what weedd lacks.
 func (p Policy) Text() string {
 	if p.IsEmpty() {
-		return policyHead + `[{"Effect":"Allow","Action":"admin:ServerInfo"}]}`
+		return policyHead + `[{"Sid":"AllowsNothing","Effect":"Allow","Action":"admin:ServerInfo"}]}`
 	}
 	return textOf(p.statements)
 }
