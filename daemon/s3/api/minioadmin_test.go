@@ -78,6 +78,29 @@ func TestAScriptOfMCAdminCanRunTwice(t *testing.T) {
 	root.mc("GET group?group=apps", "").is(200, `"members":null`)
 }
 
+// s3cmd gives each copy the ACL of its source, which names the source's owner.
+func TestAKeyWithReadwriteCanGiveACopyThePrivateACLOfItsSource(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	app, writer := client{l, signature.Signer{AccessKey: "app", Secret: "secret"}}, client{l, signature.Signer{AccessKey: "writer", Secret: "secret"}}
+	l.command(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "app", AccessKey: "app", Secret: "secret", Attached: []string{"readwrite"}}}})
+	l.command(metadata.Command{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "writer", AccessKey: "writer", Secret: "secret", Attached: []string{"writeonly"}}}})
+	l.ann.send("PUT /bucket/source", "").is(200)
+	l.ann.send("PUT /bucket/public", "", "X-Amz-Acl: public-read").is(200)
+	private := app.send("GET /bucket/source?acl", "").is(200).Body.String()
+	app.send("PUT /bucket/copy", "").is(200)
+	app.send("PUT /bucket/copy?acl", private).is(200)
+	l.ann.send("PUT /bucket/copy?acl", private).is(200)
+	app.send("GET /bucket/copy?acl", "").is(200, "<ID>app</ID>")
+
+	writer.send("PUT /bucket/copy?acl", private).fails(s3error.AccessDenied)
+	app.send("PUT /bucket/public?acl", private).fails(s3error.AccessDenied)
+	app.send("PUT /bucket/copy?acl", app.send("GET /bucket/public?acl", "").is(200).Body.String()).fails(s3error.AccessDenied)
+	l.anonymous.send("GET /bucket/copy", "").is(403)
+	l.ann.send("PUT /bucket?policy", `{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObjectAcl", "Resource": "arn:aws:s3:::bucket/*"}}`).is(204)
+	app.send("PUT /bucket/copy?acl", private).fails(s3error.AccessDenied)
+}
+
 func TestMCAdminTakesNoAccessKeyAwayToAddAUser(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

@@ -221,11 +221,22 @@ func (a *access) requireRead(q *GetObject, meta *Meta) error {
 	switch {
 	case q.copiesTags():
 		return a.conceal(q.Key, cmp.Or(a.requireFurtherIf(len(meta.Tags) > 0, q.Action, try), a.requireIf(true, policy.GetObject, try)))
+	case q.Action == policy.PutObjectACL && !q.Blobs && a.mayConfirmPrivate(try):
+		return nil
 	case q.Action == policy.PutObjectACL && !q.Blobs:
 		return a.conceal(q.Key, a.requireACLChangeIf(true, try))
 	}
 	alsoReads := q.Action == policy.GetObjectAttributes || q.Blobs && try.Action != policy.GetObject
 	return a.conceal(q.Key, cmp.Or(a.Require(try), a.requireIf(alsoReads, policy.GetObject, try)))
+}
+
+// mayConfirmPrivate reports whether the caller may put the ACL private on an object that has it, as s3cmd does after each
+// copy. That changes nothing, and tells nothing to one who may write the object and read its ACL. No command gets this right.
+func (a *access) mayConfirmPrivate(try rights.Attempt) bool {
+	reading := try
+	reading.Action = policy.GetObjectACL
+	return try.Stored.ACL == rights.Private && !a.IsDenied(try) &&
+		a.Allows(policy.PutObject, rights.Attempt{Key: try.Key}) && a.Require(reading) == nil
 }
 
 // copiesTags reports whether q asks for the source of a copy that keeps the tags.

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"weedd/daemon/s3/access/policy"
+	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/metadata"
 )
@@ -53,7 +55,12 @@ func (h *Handlers) PutACL(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.update(w, r, exactBucket(answer.Bucket), metadata.UpdateObject{ACL: &acl}, http.StatusOK)
+	err = h.update(w, r, exactBucket(answer.Bucket), metadata.UpdateObject{ACL: &acl}, http.StatusOK)
+	if changesNothing := acl == rights.Private && answer.Object.Meta.ACL == acl; changesNothing && s3error.CodeOf(err) == s3error.AccessDenied {
+		w.WriteHeader(http.StatusOK) // the query has allowed that much
+		return nil
+	}
+	return err
 }
 
 // askSettings returns the version that r is about, without its parts, if the caller may do act. It

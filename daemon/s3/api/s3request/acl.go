@@ -1,6 +1,7 @@
 package s3request
 
 import (
+	"cmp"
 	"encoding/xml"
 	"maps"
 	"slices"
@@ -71,12 +72,13 @@ func (r *Request) ReadACL(owner string) (rights.ACL, error) {
 	case len(document) == 0:
 		return "", s3error.New(s3error.MissingSecurityHeader, "The request needs the header x-amz-acl, or an AccessControlPolicy as its body.")
 	}
-	return parseACL(document, owner)
+	return parseACL(document, owner, r.Key != "")
 }
 
 // parseACL returns the canned ACL that has the same grants as a document AccessControlPolicy. It
-// refuses any other set of grants.
-func parseACL(document []byte, owner string) (rights.ACL, error) {
+// refuses any other set of grants. An object may get the document of one that has another owner, as s3cmd gives each copy
+// that of its source. The owner stays, and has no right to the object anyway.
+func parseACL(document []byte, owner string, ofObject bool) (rights.ACL, error) {
 	var policy struct {
 		XMLName xml.Name `xml:"AccessControlPolicy"`
 		Owner   string   `xml:"Owner>ID"`
@@ -84,6 +86,9 @@ func parseACL(document []byte, owner string) (rights.ACL, error) {
 	}
 	if err := DecodeXML(document, &policy); err != nil {
 		return "", s3error.New(s3error.MalformedACLError, "%v", err)
+	}
+	if ofObject && slices.Contains(policy.Grants, grant{ID: policy.Owner, Permission: "FULL_CONTROL"}) {
+		owner = cmp.Or(policy.Owner, owner)
 	}
 	if policy.Owner != "" && policy.Owner != owner {
 		return "", s3error.New(s3error.AccessDenied, "An ACL cannot change the owner.")

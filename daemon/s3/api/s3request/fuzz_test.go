@@ -45,8 +45,8 @@ func FuzzDocuments(f *testing.F) {
 				t.Fatalf("%q has become %q, %v", tags, again, err)
 			}
 		}
-		if acl, err := parseACL(document, "ann"); err == nil {
-			if again, err := parseACL(ACLDocument(acl, "ann").Bytes(), "ann"); err != nil || again != acl {
+		if acl, err := parseACL(document, "ann", false); err == nil {
+			if again, err := parseACL(ACLDocument(acl, "ann").Bytes(), "ann", false); err != nil || again != acl {
 				t.Fatalf("%q has become %q, %v", acl, again, err)
 			}
 		}
