@@ -100,8 +100,8 @@ func TestAPolicyCanDemandThatNothingIsOverwritten(t *testing.T) {
 		l.bob.send("PUT /bucket/k", "", "X-Amz-Copy-Source: bucket/k", "X-Amz-Metadata-Directive: REPLACE").fails(s3error.AccessDenied)
 
 		upload := "/bucket/large?uploadId=" + l.bob.send("POST /bucket/large?uploads", "").is(200).texts("UploadId")[0]
-		etag := l.bob.send("PUT "+upload+"&partNumber=1", "part").is(200).Header()["ETag"]
-		parts := "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + etag[0] + "</ETag></Part></CompleteMultipartUpload>"
+		etag := etagIn(l.bob.send("PUT "+upload+"&partNumber=1", "part").is(200).Header())
+		parts := "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + etag + "</ETag></Part></CompleteMultipartUpload>"
 		l.bob.send("POST "+upload, parts).fails(s3error.AccessDenied)
 		l.bob.send("POST "+upload, parts, "If-None-Match: *").is(200)
 	}
