@@ -41,10 +41,12 @@ func initContainers(t *testing.T, binary string) {
 	n := loneNode(t, binary)
 	weedd := &testkit.Process{Command: []string{binary, "server", t.TempDir(), "--address", n.addr + ":9000"}, LogFile: filepath.Join(t.TempDir(), "weedd.log"), Env: []string{
 		"MINIO_ROOT_USER=" + initRoot.AccessKey, "MINIO_ROOT_PASSWORD=" + initRoot.Secret, "WEEDD_S3_ADMIN=true", "WEEDD_ADDRESS=" + n.addr,
+		"MINIO_DEFAULT_BUCKETS=wall:public",
 	}}
 	weedd.Start(t)
 	here := s3Server{T: t, url: "http://" + n.addr + ":9000", key: initRoot, node: n}
 	testkit.Await(t, "S3 is ready", func() error { return getOK(here.url + "/_health") })
+	here.closeDeclaredBucket(path, "wall")
 	here.initialize(path)
 
 	t.Run("MinIO", func(t *testing.T) {
@@ -70,6 +72,19 @@ func initContainers(t *testing.T, binary string) {
 		}
 		t.Logf("each store got %d requests, and weedd allowed %d", sent, allowed)
 	})
+}
+
+// closeDeclaredBucket checks that mc can make a bucket private that was declared public.
+func (s s3Server) closeDeclaredBucket(path, bucket string) {
+	must(s.request("PUT", "/"+bucket+"/a", []byte("x")))(s.T)
+	if err := getOK(s.url + "/" + bucket + "/a"); err != nil {
+		s.Fatal(err)
+	}
+	alias := strings.Replace(s.url, "//", "//"+s.key.AccessKey+":"+s.key.Secret+"@", 1)
+	out, err := exec.CommandContext(s.Context(), "env", "PATH="+path, "HOME="+s.TempDir(), "MC_HOST_store="+alias, "mc", "anonymous", "set", "none", "store/"+bucket).CombinedOutput()
+	if err != nil || getOK(s.url+"/"+bucket+"/a") == nil {
+		s.Errorf("the bucket is still public: %v\n%s", err, out)
+	}
 }
 
 // initialize runs each script twice, checks initVerdicts, and leaves the objects that questionsAbout needs.

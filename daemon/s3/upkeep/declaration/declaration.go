@@ -48,8 +48,10 @@ var anonymousActions = map[string][]string{
 	"public":   slices.Concat(downloadActions, uploadActions),
 }
 
+const getLocation = "s3:GetBucketLocation"
+
 var (
-	downloadActions = []string{"s3:GetBucketLocation", "s3:ListBucket", "s3:GetObject"}
+	downloadActions = []string{getLocation, "s3:ListBucket", "s3:GetObject"}
 	uploadActions   = []string{"s3:ListBucketMultipartUploads", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts"}
 )
 
@@ -75,21 +77,40 @@ func ParseBuckets(items []string) ([]Bucket, error) {
 	return buckets, nil
 }
 
-// policy returns the bucket's policy, "" for none.
+// policy returns the bucket's policy, "" for none. mc anonymous can undo it only if the bucket and its objects have a statement each.
 func (b Bucket) policy() string {
 	actions := anonymousActions[b.Anonymous]
 	if len(actions) == 0 {
 		return ""
 	}
-	const format = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":["*"]},"Action":["%s"],"Resource":["arn:aws:s3:::%s","arn:aws:s3:::%[2]s/*"]}]}`
-	return fmt.Sprintf(format, strings.Join(actions, `","`), b.Name)
+	isOnBucket := func(action string) bool { return strings.Contains(action, "Bucket") }
+	onBucket := slices.DeleteFunc(slices.Clone(actions), func(action string) bool { return !isOnBucket(action) })
+	if !slices.Contains(onBucket, getLocation) {
+		onBucket = append(onBucket, getLocation)
+	}
+	return policyOf(allowEverybody(onBucket, b.Name), allowEverybody(slices.DeleteFunc(slices.Clone(actions), isOnBucket), b.Name+"/*"))
+}
+
+// releasedPolicy is what policy was before 0.6.0.
+func (b Bucket) releasedPolicy() string {
+	return policyOf(allowEverybody(anonymousActions[b.Anonymous], b.Name, b.Name+"/*"))
+}
+
+func policyOf(statements ...string) string {
+	return `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
+}
+
+func allowEverybody(actions []string, resources ...string) string {
+	const format = `{"Effect":"Allow","Principal":{"AWS":["*"]},"Action":["%s"],"Resource":["arn:aws:s3:::%s"]}`
+	return fmt.Sprintf(format, strings.Join(actions, `","`), strings.Join(resources, `","arn:aws:s3:::`))
 }
 
 // isContradictedBy reports whether policy, which the bucket has now, is exactly what another word for
 // anonymous access would declare. A policy that the operator has written contradicts nothing.
 func (b Bucket) isContradictedBy(policy string) bool {
 	for word := range anonymousActions {
-		if word != b.Anonymous && (Bucket{Name: b.Name, Anonymous: word}).policy() == policy {
+		other := Bucket{Name: b.Name, Anonymous: word}
+		if word != b.Anonymous && (other.policy() == policy || other.releasedPolicy() == policy) {
 			return true
 		}
 	}
