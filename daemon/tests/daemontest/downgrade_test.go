@@ -35,6 +35,7 @@ var looking = map[string]int{
 	"takeover --dry-run": 0, "forget VOLUME": 1, "merge VOLUME": 1, "promote VOLUME nobody": 1, "collection delete pics": 2, "finalize": 2,
 	"backup /b": 0, "restore /b --dry-run": 0, "restore /b s3://photos --keys --dry-run": 0,
 	"s3 key list": 0, "s3 key access list": 0, "s3 key policy list app": 0, "s3 key policy show app none": 1,
+	"s3 policy list": 0, "s3 policy show readonly": 0, "s3 group list": 0,
 	"s3 bucket list": 0, "s3 explain GetObject photos/cat --key app --referer https://example.org/": 0, "s3 check": 0,
 	"s3 lifecycle photos": 0, "s3 rewind s3://photos --at 1s": 0, "s3 salvage --dry-run": 0, "s3 encryption status": 0, "s3 replication": 0,
 	"s3 target list": 0, "s3 target test none": 1, "s3 target compare none": 1, "s3 replica conflicts none": 1, "s3 watch photos": 1,
@@ -43,7 +44,7 @@ var looking = map[string]int{
 // notLooking has the other commands. Each begins a command's path.
 var notLooking = []string{
 	// These change something.
-	"put", "rm", "upload", "bench", "chaos", "drain", "readonly", "master", "s3 key", "s3 bucket", "s3 compact", "s3 reset-time",
+	"put", "rm", "upload", "bench", "chaos", "drain", "readonly", "master", "s3 key", "s3 policy", "s3 group", "s3 bucket", "s3 compact", "s3 reset-time",
 	"s3 import", // TestOnlyARealImportRulesOutADowngrade has its dry run
 	"s3 encryption use", "s3 encryption reseal", "s3 replica accept", "s3 replica promote",
 	"s3 target add", "s3 target set", "s3 target pause", "s3 target resume", "s3 target remove", "s3 target drop",

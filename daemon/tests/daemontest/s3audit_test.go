@@ -56,6 +56,8 @@ func (h *s3BackupHost) changesOfAdmins(c *admin.Cluster) []auditedChange {
 		post("access-keys", "AddAccessKey", `{"action": "add", "key": "new", "access_key": "AKNEW2", "secret": "second-secret-of-new"}`),
 		post("key-policies", "PutKeyPolicy", fmt.Sprintf(`{"action": "set", "key": "new", "name": "read", "document": %q}`,
 			`{"Statement": {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}}`)),
+		post("policies", "ChangePolicy", fmt.Sprintf(`{"action": "add", "name": "read", "document": %q}`, sharedPolicy("Allow", "GetObject"))),
+		post("groups", "ChangeGroup", `{"action": "add", "name": "staff"}`),
 		post("buckets", "CreateBucket", `{"action": "add", "name": "copy"}`),
 		post("replica", "UpdateBucket", `{"action": "accept", "bucket": "copy", "key": "new"}`),
 		post("rewind", "Rewind", fmt.Sprintf(`{"bucket": "photos", "at": %q, "apply": true}`, beforeDeletion)),
