@@ -21,7 +21,7 @@ import (
 // A new cluster has the keys and the buckets of its configuration before a restore can begin. The first
 // restore into it ends as if the backup had come first, and the declaration after it.
 
-// marks is what a restore of all of S3 into another store knows of declarations.
+// marks is what a restore into another store knows of declarations.
 type marks struct {
 	present, saved []metadata.Mark
 	unknown        bool // the masters are too old for marks
@@ -33,7 +33,7 @@ type marks struct {
 }
 
 // yieldToBackup handles the keys that the new cluster's configuration has declared. If this is the
-// first restore into the store, each gives way of which the backup has its own version.
+// first restore of all of S3 into the store, each gives way of which the backup has its own version.
 // givesWay may change the backup's version in saved.
 //
 // keys are those that the store has. It returns those that stay; replaceDeclared deletes the others.
@@ -47,7 +47,7 @@ func (r *settingsRestore) yieldToBackup(ctx context.Context, keys, saved []metad
 		return nil, err
 	}
 	r.marks.present = answer.Marks
-	if len(answer.Marks) == 0 || slices.Contains(answer.Marks, r.restoreMark()) {
+	if len(answer.Marks) == 0 || slices.Contains(answer.Marks, r.restoreMark()) || r.selection.Scope.Bucket != "" {
 		return keys, nil
 	}
 	declared, left, err := r.splitDeclaredKeys(ctx, keys, saved)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"weedd/daemon/backup"
 	"weedd/daemon/s3/metadata"
@@ -29,7 +28,7 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *metadata.Sum
 		return err
 	}
 	whole := r.selection.Scope.Bucket == ""
-	if whole && !r.sameStore {
+	if !r.sameStore {
 		if answer.Keys, err = r.yieldToBackup(ctx, answer.Keys, saved); err != nil {
 			return fmt.Errorf("the declared key: %w", err)
 		}
@@ -62,7 +61,7 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *metadata.Sum
 		}
 	}
 	for _, k := range answer.Keys {
-		if whole && !r.sameStore && !r.isSaved(k.Name) && !k.Disabled && k.Name != declaration.KeyName {
+		if !r.sameStore && !r.isSaved(k.Name) && !k.Disabled && k.Name != declaration.KeyName {
 			r.report.UnknownKeys = append(r.report.UnknownKeys, k.Name)
 		}
 	}
@@ -115,94 +114,4 @@ func areAmong(keys, saved []metadata.Key) bool {
 		i, found := slices.BinarySearchFunc(saved, k, func(a, b metadata.Key) int { return cmp.Compare(a.Name, b.Name) })
 		return !found || !saved[i].Created.Equal(k.Created)
 	})
-}
-
-// compareKey compares a saved key with the store's key of that name. If their secrets differ, the
-// key was either rotated, or is a namesake that was created anew. With report, it lists the key as
-// one or the other.
-func (r *settingsRestore) compareKey(ctx context.Context, saved, present metadata.Key, report bool) error {
-	same, err := r.hasSecretOf(ctx, present, saved)
-	rotated := present.Created.Equal(saved.Created)
-	if err != nil {
-		return err
-	}
-	if same {
-		return r.reportDifferences(ctx, saved, present, report)
-	}
-	r.namesakes[saved.Name] = !rotated
-	switch {
-	case report && rotated:
-		r.report.RotatedKeys = append(r.report.RotatedKeys, saved.Name)
-	case report:
-		r.report.OtherKeys = append(r.report.OtherKeys, saved.Name)
-	}
-	return nil
-}
-
-// reportDifferences reports a key that may do other things than the saved one, whose secret it has. That is a problem if
-// it was added anew, by hand or by a script. Otherwise somebody has changed it since, and it is only listed with report.
-func (r *settingsRestore) reportDifferences(ctx context.Context, saved, present metadata.Key, report bool) error {
-	isAddedAnew := !present.Created.Equal(saved.Created)
-	if !isAddedAnew && !report {
-		return nil
-	}
-	hasSameAccessKeys, err := r.hasAccessKeysOf(ctx, present, saved)
-	if err != nil {
-		return err
-	}
-	var own metadata.Answer
-	if len(present.Policies.Names) > 0 {
-		if own, err = r.store.Ask(ctx, metadata.Query{GetKey: &present.Name}); err != nil {
-			return err
-		}
-	}
-	var differing []string
-	note := func(what string, isSame bool) {
-		if !isSame {
-			differing = append(differing, what)
-		}
-	}
-	note("its policies", slices.Equal(own.Policies, r.policies[saved.Name]) && slices.Equal(present.Attached, saved.Attached))
-	note("its groups", slices.Equal(present.Groups, saved.Groups))
-	note("its access keys", hasSameAccessKeys)
-	note("its right to all buckets", present.AllBuckets == saved.AllBuckets)
-	note("whether it is disabled", present.Disabled == saved.Disabled)
-	note("whether it is an admin", present.Admin == saved.Admin)
-	note("its creation of buckets", present.MayCreate == saved.MayCreate && present.OwnerlessBuckets == saved.OwnerlessBuckets)
-	note("its limits", present.RequestLimit == saved.RequestLimit && present.BucketLimit == saved.BucketLimit)
-	note("its trust rules", slices.EqualFunc(present.Trust, saved.Trust, metadata.TrustRule.Equal))
-	switch {
-	case len(differing) == 0:
-	case isAddedAnew:
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s was added anew, and differs from the backup's in %s; --replace-key %[1]s restores that one", saved.Name, strings.Join(differing, " and in ")))
-	default:
-		r.report.ChangedKeys = append(r.report.ChangedKeys, saved.Name)
-	}
-	return nil
-}
-
-// hasAccessKeysOf reports whether a listed key has just the access keys of a saved one, each with its secret, as limited and as active.
-func (r *settingsRestore) hasAccessKeysOf(ctx context.Context, listed, saved metadata.Key) (bool, error) {
-	for _, a := range listed.Further {
-		i := slices.IndexFunc(saved.Further, func(b metadata.AccessKey) bool {
-			return a.ID == b.ID && a.Inactive == b.Inactive && a.Terms.Equal(b.Terms)
-		})
-		if i < 0 {
-			return false, nil
-		}
-		if same, err := r.hasSecretOf(ctx, listed.WithFirst(a), saved.WithFirst(saved.Further[i])); !same {
-			return false, err
-		}
-	}
-	return listed.Inactive == saved.Inactive && len(listed.Further) == len(saved.Further), nil
-}
-
-// hasSecretOf reports whether a listed key has the access key and the secret of a saved one. If either
-// secret cannot be opened, the access key alone decides.
-func (r *settingsRestore) hasSecretOf(ctx context.Context, listed, saved metadata.Key) (bool, error) {
-	if listed.AccessKey != saved.AccessKey || listed.Serial == saved.Serial || saved.Sealed != "" {
-		return listed.AccessKey == saved.AccessKey, nil
-	}
-	answer, err := r.store.Ask(ctx, metadata.Query{Secret: &listed.AccessKey})
-	return err == nil && (answer.Key.Secret == saved.Secret || answer.Key.Secret == ""), err
 }

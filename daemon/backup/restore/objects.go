@@ -83,6 +83,8 @@ type ObjectReport struct {
 	RotatedKeys []string `json:"rotated_keys,omitempty"`
 	// ChangedKeys have got other rights, limits or further access keys since the backup, and keep them.
 	ChangedKeys []string `json:"changed_keys,omitempty"`
+	// OtherRights are the keys, policies and groups, as in "key ann", that differ from the backup's without having changed since.
+	OtherRights []string `json:"other_rights,omitempty"`
 	// UnknownKeys are the enabled keys of another store that the backup lacks. A script may have added what was removed before it.
 	UnknownKeys []string `json:"unknown_keys,omitempty"`
 	// Withdrawn are the declared key and buckets that had been removed before the backup, and now are again.

@@ -98,6 +98,7 @@ func (r *settingsRestore) putKey(ctx context.Context, put metadata.PutKey, prese
 	r.report.Keys++
 	r.report.Warnings = append(r.report.Warnings, metadata.DenialWarnings(k.Name, put.Policies)...)
 	if put.Key.Disabled != k.Disabled {
+		r.noteOtherRights("key " + k.Name)
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is restored disabled, because its %s gives other rights here than in the backup; to give it the backup's, restore with --replace-key %[1]s --replace-%[2]s; if it may have those here: weedd s3 key enable %[1]s", k.Name, foreign))
 	}
 	return true, nil

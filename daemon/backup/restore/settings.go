@@ -79,10 +79,15 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *metadata.Buc
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("nothing was restored into bucket %s, because it lacks the backup's %s; "+
 			"turn that on, or restore the whole bucket with --overwrite", saved.Name, lacking))
 	}
-	if slices.Contains(r.report.OtherSettings, saved.Name) && !r.checkAccess(present, &chosen, saved) {
+	if !r.replacesSettings(present) && !r.checkAccess(present, &chosen, saved) {
 		target.isSkipped = true
 	}
 	return target, r.restoreCopies(ctx, saved.Name)
+}
+
+// replacesSettings reports whether a bucket gets all settings of the backup's.
+func (r *settingsRestore) replacesSettings(present *metadata.Bucket) bool {
+	return r.isOnlyDeclared(present) || r.opt.Overwrite && r.selection.Scope.Prefix == ""
 }
 
 func isEmpty(b *metadata.Bucket) bool {
@@ -140,7 +145,7 @@ func (r *settingsRestore) chooseSettings(present, saved *metadata.Bucket) metada
 	if r.isOnlyDeclared(present) {
 		return withGrants(backedUp, present.Grants) // those of the declared keys that the backup lacks
 	}
-	if r.opt.Overwrite && whole {
+	if r.replacesSettings(present) {
 		return backedUp
 	}
 	chosen := *present

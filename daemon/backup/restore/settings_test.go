@@ -102,6 +102,7 @@ func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
 func restoreInto(t *testing.T, r *settingsRestore, present *metadata.UpdateBucket, saved metadata.Bucket, isAddedAnew bool) targetBucket {
 	t.Helper()
 	r.store, r.selection, r.report = emptyStore{metadata: metatest.New()}, &ObjectSelection{}, &ObjectReport{}
+	r.sameStore = true
 	r.keys, r.policies = map[string]bool{"ann": true, "new": true}, map[string][]metadata.KeyPolicy{"ann": nil}
 	photos, created := metadata.BucketRef{Name: "photos"}, time.Unix(1e9, 0).UTC()
 	for _, c := range []metadata.Command{

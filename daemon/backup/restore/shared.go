@@ -116,16 +116,17 @@ type comparison struct {
 // takesPlace reports whether the backup's version is to be stored, and else notes how the store differs. Like a key,
 // a policy or a group that exists stays as it is, unless it is to be replaced, or only a declaration has brought it into a new store.
 func (r *settingsRestore) takesPlace(c comparison) bool {
+	isPart, isChangedSince := !c.wanted && r.selection.Scope.Bucket != "", r.sameStore && c.present.Equal(c.saved)
 	switch isMissing := c.present.IsZero(); {
 	case c.replace, c.wanted && isMissing, c.wanted && r.marks.isFirst && slices.Contains(r.marks.present, c.mark):
 		return true
-	case !c.wanted && r.selection.Scope.Bucket != "":
+	case c.same && !isMissing, isPart && (isMissing || isChangedSince):
 	case isMissing:
 		r.shared.lacking = append(r.shared.lacking, c.what)
-	case c.same:
-	case c.present.Equal(c.saved):
+	case isChangedSince:
 		r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("The %s has changed since the backup, and stays so, also for the keys that are restored. --replace-%[1]s restores it.", c.what))
 	default:
+		r.noteOtherRights(c.what)
 		r.shared.foreign = append(r.shared.foreign, c.mark)
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("%s is left out: the store has another of that name, with other rights; --replace-%[1]s replaces that for all its keys", c.what))
 	}

@@ -11,22 +11,28 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// checkAccess reports a bucket that may be open to more callers than the saved one, unless somebody has opened it since
-// the backup. It returns whether the bucket may get the backup's objects.
+// checkAccess reports a bucket that may be open to more callers than the saved one, unless it is that one, and somebody
+// has opened it since. It returns whether the bucket may get the backup's objects.
 func (r *settingsRestore) checkAccess(present, chosen, saved *metadata.Bucket) bool {
-	cause := "it was added anew"
-	if r.mayBeRolledBack {
-		cause = "the recovery may have brought that back"
-	}
-	isAddedAnew := !present.Created.Equal(saved.Created)
-	if (isAddedAnew || r.mayBeRolledBack) && mayPublish(present, saved) {
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("nothing was restored into bucket %s, because it is public by a setting that the backup lacks, "+
-			"and %s; make it private, or restore the whole bucket with --overwrite", saved.Name, cause))
+	isAnother := !r.sameStore || !present.Created.Equal(saved.Created)
+	if (isAnother || r.mayBeRolledBack) && mayPublish(present, saved) {
+		cause := ""
+		if r.mayBeRolledBack {
+			cause = ", and the recovery may have brought that back"
+		}
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("nothing was restored into bucket %s, because it is public by a setting that the backup lacks%s; "+
+			"make it private, or restore the whole bucket with --overwrite", saved.Name, cause))
 		return false
 	}
-	if wider := r.widerAccess(chosen, saved); isAddedAnew && len(wider) > 0 {
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("bucket %s was added anew, and may allow more than the backup's, by %s; "+
-			"to give it the backup's settings, restore the whole bucket with --overwrite", saved.Name, strings.Join(wider, " and by ")))
+	wider := r.widerAccess(chosen, saved)
+	if !isAnother || len(wider) == 0 {
+		return true
+	}
+	text := fmt.Sprintf("bucket %s may allow more than the backup's, by %s; to give it the backup's settings, restore the whole bucket with --overwrite", saved.Name, strings.Join(wider, " and by "))
+	if r.selection.Scope.Prefix == "" {
+		r.report.Problems = append(r.report.Problems, text)
+	} else {
+		r.report.Warnings = append(r.report.Warnings, text)
 	}
 	return true
 }
@@ -64,5 +70,16 @@ func rightOf(key string, b *metadata.Bucket) rights.Right {
 // mayPublish reports whether the present bucket may show everybody what the saved one did not.
 func mayPublish(present, saved *metadata.Bucket) bool {
 	hasSameAccess := present.Policy == saved.Policy && present.ACL == saved.ACL && reflect.DeepEqual(present.PublicAccess, saved.PublicAccess)
-	return present.PublicBy() != "" && !hasSameAccess
+	return present.PublicBy() != "" && !hasSameAccess && !showsEverything(saved)
+}
+
+// showsEverything reports whether the policy of b lets everybody list it and read each object.
+func showsEverything(b *metadata.Bucket) bool {
+	parsed, err := policy.Parse(b.Name, b.Policy)
+	if err != nil || hasDenial(b) || b.PublicAccess != nil {
+		return false
+	}
+	const unlikelyKey = "\x00"
+	return parsed.Evaluate(&policy.Request{Action: policy.GetObject, Bucket: b.Name, Key: unlikelyKey}) != policy.NoStatement &&
+		parsed.Evaluate(&policy.Request{Action: policy.ListBucket, Bucket: b.Name, Listing: &policy.Listing{Prefix: unlikelyKey}}) != policy.NoStatement
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,7 +16,6 @@ import (
 	"weedd/daemon/backup/restore"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/upkeep/collector"
-	"weedd/daemon/s3/upkeep/declaration"
 	"weedd/daemon/s3/upkeep/s3admin"
 	"weedd/daemon/s3/upkeep/s3backup"
 	"weedd/volume"
@@ -360,21 +358,22 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 		p.linef("warning: keys that the backup lacks keep their rights, also to what was restored: %s", nameSome(r.UnknownKeys, len(r.UnknownKeys)))
 		p.linef("  if a script has added one that you had removed: weedd s3 key remove NAME")
 	}
-	if len(r.OtherKeys) == 0 {
-		return
+	if len(r.OtherKeys) > 0 {
+		p.linef("keys that were not restored, because the cluster has other keys of their names: %s", nameSome(r.OtherKeys, len(r.OtherKeys)))
 	}
-	p.linef("keys that were not restored, because the cluster has other keys of their names: %s", nameSome(r.OtherKeys, len(r.OtherKeys)))
 	if len(r.WithoutRights) > 0 {
 		p.linef("  buckets that do not give the cluster's keys the ownership, grants or policy of the backup's: %s", nameSome(r.WithoutRights, len(r.WithoutRights)))
 	}
+	if len(r.OtherRights) == 0 {
+		return
+	}
 	var flags []string
-	for _, name := range r.OtherKeys {
-		flags = append(flags, "--replace-key", name)
+	for _, what := range r.OtherRights {
+		kind, name, _ := strings.Cut(what, " ")
+		flags = append(flags, "--replace-"+kind, name)
 	}
-	p.linef("  to restore them with their rights, which ends the secrets of the cluster's keys: %s", again(flags...))
-	if slices.Contains(r.OtherKeys, declaration.KeyName) {
-		p.linef("  %s is the root user of your configuration; leave it out to keep its present password", declaration.KeyName)
-	}
+	p.linef("warning: with other rights or secrets than in the backup: %s", strings.Join(r.OtherRights, ", "))
+	p.linef("  to restore them with their rights, even revoked ones, which ends the secrets of the cluster's keys: %s", again(flags...))
 }
 
 func printOtherBackups(p linePrinter, numbers []uint64) {

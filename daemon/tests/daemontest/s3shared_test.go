@@ -75,6 +75,8 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 		h.manage("key access add ann --access-key reader --policy " + fileOf(t, sharedPolicy("Allow", "Get*")) + secret)
 		h.manage("key access add ann --access-key lent --expires 10m" + secret)
 		h.run(0, h.backupLine()+" --json", `"newer_rights": 3`)
+		h.manage("key access remove ann reader")
+		h.restore(0, "", "than in the backup, and keep them: ann")
 
 		// A policy that only the declaration has brought gives way to the backup's.
 		h.rebuild(declaringStaff(t, "PutBucketPolicy"))
@@ -93,16 +95,14 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 			t.Errorf("the access key ends at %v", end)
 		}
 
-		h.manage("key access remove ann reader")
-		h.restore(0, "", "than in the backup, and keep them: ann")
-
 		// A script has added the key and its group again, but with wider rights.
 		h.rebuild(declaringStaff(t, "PutBucketPolicy"))
 		h.manage("key add other")
 		h.manage("key access add ann --access-key reader" + secret)
 		h.manage("key access add ann --access-key lent" + secret)
 		h.manage("policy detach keep --group staff")
-		h.restore(3, "", "key ann was added anew, and differs from the backup's in its access keys", "--replace-policy keep", "--replace-group staff")
+		h.restore(3, "s3://photos", "than in the backup: policy keep, group staff, key ann", "also to what was restored: other")
+		h.restore(3, "", "key ann differs from the backup's in its access keys", "--replace-policy keep --replace-group staff --replace-key ann")
 		h.restore(0, "--replace-key ann --replace-policy keep --replace-group staff")
 		wantS3Status(t, h.node(), reader, "GET /photos/a", http.StatusOK)
 		wantS3Status(t, h.node(), reader, "PUT /photos/a", http.StatusForbidden)
@@ -146,12 +146,28 @@ func TestARestoreNamesWhatAScriptHasBroughtBack(t *testing.T) {
 		h.rebuild(s3BackupSettings)
 		runScript()
 		h.restore(3, "", "also to what was restored: former", "nothing was restored into bucket photos, because it is public",
-			"key yan was added anew, and differs from the backup's in its access keys;", "key zoe was added anew, and differs from the backup's in its access keys and in its limits")
+			"key yan differs from the backup's in its access keys;", "key zoe differs from the backup's in its access keys and in its limits")
+		h.restore(3, "s3://photos/a", "nothing was restored into bucket photos, because it is public")
 		wantS3Status(t, h.node(), ann, "GET /photos/a", http.StatusNotFound)
 		h.manage("bucket set photos --acl private")
 		h.restore(3, "--replace-key ann", "weedd s3 key access remove zoe moved", "may allow more than the backup's, by the right of key ann")
 		h.restore(0, "s3:// --replace-key ann --replace-key zoe --replace-key yan --overwrite")
 		wantS3Status(t, h.node(), moved, "GET /photos/a", http.StatusOK)
 		wantS3Status(t, h.node(), ann, "PUT /photos/a", http.StatusForbidden)
+	})
+}
+
+func TestARestoreKeepsANewPasswordOfRootAndNamesItsRevokedAccessKey(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, declaring(rootWith("former"), "photos")))}
+		h.manage("key add app --access-key app --secret-file " + fileOf(t, "secret"))
+		h.run(0, h.backupLine())
+		h.rebuild(declaring(rootWith("present"), "photos"))
+		h.manage("key add app --access-key app --secret-file " + fileOf(t, "secret"))
+		h.manage("key access add declared --access-key revoked --secret-file " + fileOf(t, "secret"))
+		h.restore(3, "", "weedd s3 key access remove declared revoked")
+		h.manage("key access remove declared revoked")
+		h.restore(0, "")
+		wantS3Status(t, h.node(), rootWith("present"), "GET /photos", http.StatusOK)
 	})
 }
