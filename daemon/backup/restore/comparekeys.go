@@ -108,10 +108,10 @@ func (r *settingsRestore) differenceOf(ctx context.Context, saved, present metad
 	}
 	note("its policies", slices.Equal(own.Policies, r.policies[saved.Name]) && slices.Equal(present.Attached, saved.Attached))
 	note("its groups", slices.Equal(present.Groups, saved.Groups))
-	lacksOne := slices.ContainsFunc(saved.Further, func(a metadata.AccessKey) bool {
-		return !a.Inactive && !slices.ContainsFunc(present.Further, func(b metadata.AccessKey) bool { return a.ID == b.ID })
-	})
-	note("its access keys", len(d.accessKeys) == 0 && !lacksOne && present.Inactive == saved.Inactive)
+	note("its access keys", len(d.accessKeys) == 0 && present.Inactive == saved.Inactive)
+	for _, a := range saved.Further {
+		note("lacking the access key "+a.ID, a.Inactive || slices.ContainsFunc(present.Further, func(b metadata.AccessKey) bool { return a.ID == b.ID }))
+	}
 	note("its right to all buckets", present.AllBuckets == saved.AllBuckets)
 	note("whether it is disabled", present.Disabled == saved.Disabled)
 	note("whether it is an admin", present.Admin == saved.Admin)

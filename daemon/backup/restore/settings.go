@@ -136,7 +136,8 @@ func (r *settingsRestore) chooseSettings(present, saved *metadata.Bucket) metada
 	gone, whole := r.goneFrom(present), r.selection.Scope.Prefix == ""
 	isNew := isEmpty(present) && (!r.sameStore || present.ID != saved.ID)
 	r.reportGoneKeys(saved, gone, whole || isNew)
-	backedUp := withoutKeys(saved, gone)
+	r.reportLostDenials(saved, isNew)
+	backedUp := r.withoutKeys(saved, gone)
 	backedUp.Notifications = r.targets.withWebhooks(present.Name, saved.Notifications)
 	keepIrreversible(&backedUp, present)
 	if !isNew || present.Replica.Key != "" { // only an operator accepts or promotes a bucket that is in use
@@ -154,7 +155,9 @@ func (r *settingsRestore) chooseSettings(present, saved *metadata.Bucket) metada
 	}
 	chosen.Notifications = r.targets.chooseNotifications(present.Notifications, backedUp.Notifications, isNew)
 	// A policy that lacks only the keys which have now returned gets them back.
-	if before, _ := policyWithout(saved, func(key string) bool { return gone(key) || r.added[key] }); chosen.Policy == before {
+	wasGone := func(key string) bool { return gone(key) || r.added[key] }
+	wasMissing := func(key string) bool { return r.lacks(key) || r.added[key] }
+	if chosen.Policy == policyWithout(saved, wasGone, wasMissing) || chosen.Policy == policyWithout(saved, wasGone, r.lacks) {
 		chosen.Policy = backedUp.Policy
 	}
 	if isPlaceholder(chosen.Lifecycle) {
@@ -206,10 +209,9 @@ func (r *settingsRestore) goneFrom(present *metadata.Bucket) func(key string) bo
 	return func(key string) bool { return !r.keys[key] || r.namesakes[key] && !slices.Contains(named, key) }
 }
 
-// keysOf returns the keys that a bucket names: in its grants, in its policy, as its owner, or as its source.
+// keysOf returns the keys that a bucket names, other than to deny them: in its grants, in its policy, as its owner, or as its source.
 func keysOf(b *metadata.Bucket) []string {
-	_, principals := policyWithout(b, func(string) bool { return false })
-	keys := slices.Concat(slices.Collect(maps.Keys(b.Grants)), principals)
+	keys := slices.Concat(slices.Collect(maps.Keys(b.Grants)), principalsOf(b, false))
 	if b.Owner != "" {
 		keys = append(keys, b.Owner)
 	}
@@ -223,9 +225,9 @@ func keysOf(b *metadata.Bucket) []string {
 const noKey = "(no key)"
 
 // withoutKeys returns a bucket without the rights of the keys that are gone.
-func withoutKeys(saved *metadata.Bucket, gone func(key string) bool) metadata.Bucket {
+func (r *settingsRestore) withoutKeys(saved *metadata.Bucket, gone func(key string) bool) metadata.Bucket {
 	b := *saved
-	b.Policy, _ = policyWithout(saved, gone)
+	b.Policy = policyWithout(saved, gone, r.lacks)
 	b.Grants = maps.Clone(b.Grants)
 	maps.DeleteFunc(b.Grants, func(key string, _ rights.Right) bool { return gone(key) })
 	if gone(b.Owner) {
@@ -260,22 +262,31 @@ func withName(sorted []string, name string) []string {
 	return slices.Insert(sorted, i, name)
 }
 
-// policyWithout returns a bucket's policy as it is once some keys are gone, and all keys that it has named.
-// A policy that this build cannot read stays as it is, for the masters to judge.
-func policyWithout(b *metadata.Bucket, gone func(key string) bool) (document string, keys []string) {
-	parsed, err := policy.Parse(b.Name, b.Policy)
+// policyWithout returns a bucket's policy as it is once some keys are gone. A denial loses only those that are missing,
+// so it holds for a namesake. A policy that this build cannot read stays as it is, for the masters to judge.
+func policyWithout(b *metadata.Bucket, gone, missing func(key string) bool) string {
+	document, err := policy.WithoutKeys(b.Name, b.Policy, func(key string, isDenied bool) bool {
+		return isDenied && missing(key) || !isDenied && gone(key)
+	})
 	if err != nil {
-		return b.Policy, nil
+		return b.Policy
 	}
-	keys = parsed.Keys()
-	if slices.ContainsFunc(keys, gone) {
-		document, err = policy.WithoutKeys(b.Name, b.Policy, gone)
-		if err == nil {
-			return document, keys
-		}
-	}
-	return b.Policy, keys
+	return document
 }
+
+// principalsOf returns the keys that a bucket's policy names in its denials, or else those that it names otherwise.
+func principalsOf(b *metadata.Bucket, inDenials bool) (keys []string) {
+	_, _ = policy.WithoutKeys(b.Name, b.Policy, func(key string, isDenied bool) bool { // one that cannot be read names none
+		if isDenied == inDenials {
+			keys = withName(keys, key)
+		}
+		return false
+	})
+	return keys
+}
+
+// lacks reports whether the store has no key of that name.
+func (r *settingsRestore) lacks(key string) bool { return !r.keys[key] }
 
 // changeSettings sends what differs between the present settings and the chosen ones.
 func (r *settingsRestore) changeSettings(ctx context.Context, ref metadata.BucketRef, present *metadata.Bucket, chosen metadata.Bucket) error {

@@ -37,6 +37,21 @@ func (r *settingsRestore) checkAccess(present, chosen, saved *metadata.Bucket) b
 	return true
 }
 
+// reportLostDenials reports the keys that a saved bucket's policy denies, and the store lacks. No policy can name them.
+// In the store that was backed up, somebody has removed them on purpose.
+func (r *settingsRestore) reportLostDenials(saved *metadata.Bucket, isNew bool) {
+	for _, key := range slices.DeleteFunc(principalsOf(saved, true), func(key string) bool { return !r.lacks(key) }) {
+		r.report.KeysLeftOut = withName(r.report.KeysLeftOut, key)
+		text := fmt.Sprintf("the policy of bucket %s cannot deny key %s, which the store lacks, and will not deny a later key of that name; "+
+			"restore this bucket with --keys, or with --overwrite once the key exists", saved.Name, key)
+		if !r.sameStore {
+			r.report.Problems = append(r.report.Problems, text)
+		} else if isNew {
+			r.report.Warnings = append(r.report.Warnings, text)
+		}
+	}
+}
+
 // widerAccess names what of b may allow more than saved did. The rights of keys that the backup lacks do not count.
 func (r *settingsRestore) widerAccess(b, saved *metadata.Bucket) (wider []string) {
 	note := func(what string, isWider bool) {
@@ -44,7 +59,7 @@ func (r *settingsRestore) widerAccess(b, saved *metadata.Bucket) (wider []string
 			wider = append(wider, what)
 		}
 	}
-	backedUp, _ := policyWithout(saved, r.goneFrom(b))
+	backedUp := policyWithout(saved, r.goneFrom(b), r.lacks)
 	note("its policy", b.Policy != backedUp && (b.Policy != "" || hasDenial(saved)))
 	note("its ACL", b.ACL != saved.ACL && b.ACL != rights.Private)
 	note("its ownership", b.Ownership != saved.Ownership && saved.Ownership == rights.BucketOwnerEnforced)

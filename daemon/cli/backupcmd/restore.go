@@ -94,9 +94,9 @@ such as 2d, and then uses the last backup that began by then.
 
 The exit code is 0 if everything is in the cluster; 3 if something is missing, or a file
 or an object differs from the backup and was left as it is; 1 if the restore has failed or
-was refused; and 2 for a wrong command line. It is also 3 if all of S3 is restored, and a
-key or a bucket that a script has set up may allow more than the backup's. Other settings
-of a bucket, other secrets, and keys that only one side has are only reported.`,
+was refused; and 2 for a wrong command line. It is also 3 if a key, a policy, a group or
+a bucket that was set up anew, as by a script, has other rights than the backup's. What
+you have changed since the backup, and keys that only one side has, are only reported.`,
 		Example: `  weedd restore /mnt/backup
   weedd restore /mnt/backup --at 2026-01-31 --dry-run
   weedd restore https://s3.example.org/backups --credentials backup.credentials --age-key backup-age.key

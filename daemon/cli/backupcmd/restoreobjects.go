@@ -373,7 +373,7 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 		flags = append(flags, "--replace-"+kind, name)
 	}
 	p.linef("warning: with other rights or secrets than in the backup: %s", strings.Join(r.OtherRights, ", "))
-	p.linef("  to restore them with their rights, even revoked ones, which ends the secrets of the cluster's keys: %s", again(flags...))
+	p.linef("  to restore them with their rights, even revoked ones, and keys with the backup's secrets: %s", again(flags...))
 }
 
 func printOtherBackups(p linePrinter, numbers []uint64) {

@@ -100,7 +100,7 @@ func checkPolicy(w *writer, a *access, document string) (*string, *policy.Policy
 
 // withoutKeys returns a policy, as a document and parsed, in which the keys that are gone are marked as deleted.
 func withoutKeys(bucket, document string, gone func(name string) bool) (*string, *policy.Policy, error) {
-	document, err := policy.WithoutKeys(bucket, document, gone)
+	document, err := policy.WithoutKeys(bucket, document, func(name string, _ bool) bool { return gone(name) })
 	if err != nil {
 		return nil, nil, err
 	}

@@ -171,3 +171,35 @@ func TestARestoreKeepsANewPasswordOfRootAndNamesItsRevokedAccessKey(t *testing.T
 		wantS3Status(t, h.node(), rootWith("present"), "GET /photos", http.StatusOK)
 	})
 }
+
+func TestARestoreKeepsTheDenialOfAKeyOrSaysThatItCannot(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, s3BackupSettings))}
+		h.key = h.c.AddS3Key("app")
+		addTemp := func(secret string) {
+			h.manage("key add temp --access-key temp --all-buckets read --secret-file " + fileOf(t, secret))
+		}
+		addTemp("former")
+		h.s3("PUT", "/photos", "")
+		h.s3("PUT", "/photos/a", "a")
+		h.s3("PUT", "/photos?policy", `{"Statement": [
+			{"Effect": "Deny", "Principal": {"AWS": "temp"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"},
+			{"Effect": "Allow", "Principal": {"AWS": "temp"}, "Action": "s3:PutObject", "Resource": "arn:aws:s3:::photos/*"}]}`)
+		h.run(0, h.backupLine())
+
+		h.rebuild(s3BackupSettings)
+		h.restore(3, "s3://photos", "cannot deny key temp")
+		h.restore(0, "s3://photos --keys")
+		wantS3Status(t, h.node(), signerOf("temp", "former"), "GET /photos/a", http.StatusForbidden)
+
+		h.rebuild(s3BackupSettings)
+		addTemp("present")
+		for _, args := range []string{"", "s3://photos --overwrite"} {
+			h.restore(3, args, "other keys of their names: temp")
+			wantS3Status(t, h.node(), signerOf("temp", "present"), "GET /photos/a", http.StatusForbidden)
+			wantS3Status(t, h.node(), signerOf("temp", "present"), "PUT /photos/b", http.StatusForbidden)
+		}
+		h.restore(0, "--replace-key temp")
+		wantS3Status(t, h.node(), signerOf("temp", "former"), "PUT /photos/b", http.StatusOK)
+	})
+}

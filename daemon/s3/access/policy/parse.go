@@ -42,6 +42,7 @@ type parser struct {
 	claims                   []string // that its variables name
 	searches, extraWildcards int
 	keys                     []node // the principals that name a key, with that name as their text, in the document's order
+	isDenied                 []bool // for each of keys
 }
 
 // policy parses the JSON document of a bucket policy. It refuses every element that weedd would not evaluate.
@@ -96,6 +97,9 @@ func (p *parser) statements(list node) (statements []Statement, _ error) {
 			return nil, malformed("Statement %d: %v.", i+1, err)
 		}
 		sids[s.Sid] = true
+		for len(p.isDenied) < len(p.keys) {
+			p.isDenied = append(p.isDenied, s.Deny && !s.Principals.Not)
+		}
 		statements = append(statements, s)
 	}
 	return statements, nil

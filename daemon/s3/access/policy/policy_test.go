@@ -269,7 +269,7 @@ func FuzzParse(f *testing.F) {
 		for _, r := range all {
 			checkIncomplete(t, p, r)
 		}
-		without, err := WithoutKeys("b", text, func(string) bool { return true })
+		without, err := WithoutKeys("b", text, func(string, bool) bool { return true })
 		if rest := mustParse(t, without); err != nil || len(rest.Keys()) > 0 || rest.IsPublic() != p.IsPublic() {
 			t.Fatalf("without its keys it is %s (%v)", without, err)
 		}

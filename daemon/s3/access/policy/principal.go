@@ -65,16 +65,17 @@ func (p *Policy) Account() string {
 }
 
 // WithoutKeys returns the document with "deleted:NAME" for each principal whose key is gone. A later
-// key of that name is then a stranger to the policy, also after a restore.
-func WithoutKeys(bucket, document string, gone func(name string) bool) (string, error) {
+// key of that name is then a stranger to the policy, also after a restore. isDenied tells gone that the principal
+// stands in a denial, so that the policy allows that key more without it.
+func WithoutKeys(bucket, document string, gone func(name string, isDenied bool) bool) (string, error) {
 	p := &parser{version: Newest, bucket: bucket}
 	if _, err := p.policy(document); err != nil {
 		return "", err
 	}
 	var b strings.Builder
 	copied := 0
-	for _, key := range p.keys {
-		if gone(key.text) {
+	for i, key := range p.keys {
+		if gone(key.text, p.isDenied[i]) {
 			b.WriteString(document[copied:key.start] + `"` + deletedPrefix + key.text + `"`)
 			copied = key.end
 		}
