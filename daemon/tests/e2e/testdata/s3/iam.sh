@@ -47,7 +47,7 @@ iam.tag_user(UserName="ann", Tags=[{"Key": "city", "Value": "Zürich"}])
 assert listed("list_user_tags", "Tags", UserName="ann") == [{"Key": "city", "Value": "Zürich"}, {"Key": "team", "Value": "web"}]
 iam.update_access_key(UserName="ann", AccessKeyId=keys[0]["AccessKeyId"], Status="Inactive")
 assert "InvalidAccessKeyId" in refusal(s3.get_object, Bucket="folders", Key="ann/a")
-assert "aws_iam_user_policy" in refusal(iam.create_group, GroupName="staff")
+assert "serves as a role" in refusal(iam.create_role, RoleName="staff", AssumeRolePolicyDocument="{}")
 assert "MalformedPolicyDocumentException" in refusal(iam.put_user_policy, UserName="ann", PolicyName="empty", PolicyDocument="{}")
 
 # Terraform's provider asks these before it deletes a user with force_destroy.
