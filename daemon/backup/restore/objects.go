@@ -189,6 +189,9 @@ func (r *objectRestore) restoreAll(ctx context.Context, summary *metadata.Summar
 	if err := settings.restoreKeys(ctx, summary); err != nil {
 		return err
 	}
+	if err := settings.denyInOtherBuckets(ctx); err != nil {
+		return err
+	}
 	if err := settings.restoreWebhooks(ctx); err != nil {
 		return err
 	}

@@ -154,12 +154,7 @@ func (r *settingsRestore) chooseSettings(present, saved *metadata.Bucket) metada
 		addLackingSettings(&chosen, backedUp)
 	}
 	chosen.Notifications = r.targets.chooseNotifications(present.Notifications, backedUp.Notifications, isNew)
-	// A policy that lacks only the keys which have now returned gets them back.
-	wasGone := func(key string) bool { return gone(key) || r.added[key] }
-	wasMissing := func(key string) bool { return r.lacks(key) || r.added[key] }
-	if chosen.Policy == policyWithout(saved, wasGone, wasMissing) || chosen.Policy == policyWithout(saved, wasGone, r.lacks) {
-		chosen.Policy = backedUp.Policy
-	}
+	chosen.Policy = r.withReturnedKeys(&chosen, saved, func(key string) bool { return r.added[key] })
 	if isPlaceholder(chosen.Lifecycle) {
 		chosen.Lifecycle = saved.Lifecycle
 	}

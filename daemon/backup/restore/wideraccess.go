@@ -43,7 +43,7 @@ func (r *settingsRestore) reportLostDenials(saved *metadata.Bucket, isNew bool) 
 	for _, key := range slices.DeleteFunc(principalsOf(saved, true), func(key string) bool { return !r.lacks(key) }) {
 		r.report.KeysLeftOut = withName(r.report.KeysLeftOut, key)
 		text := fmt.Sprintf("the policy of bucket %s cannot deny key %s, which the store lacks, and will not deny a later key of that name; "+
-			"restore this bucket with --keys, or with --overwrite once the key exists", saved.Name, key)
+			"restore this bucket with --keys, or again once the key exists", saved.Name, key)
 		if !r.sameStore {
 			r.report.Problems = append(r.report.Problems, text)
 		} else if isNew {

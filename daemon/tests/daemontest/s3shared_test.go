@@ -182,6 +182,7 @@ func TestARestoreKeepsTheDenialOfAKeyOrSaysThatItCannot(t *testing.T) {
 		addTemp("former")
 		h.s3("PUT", "/photos", "")
 		h.s3("PUT", "/photos/a", "a")
+		h.s3("PUT", "/work", "")
 		h.s3("PUT", "/photos?policy", `{"Statement": [
 			{"Effect": "Deny", "Principal": {"AWS": "temp"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"},
 			{"Effect": "Allow", "Principal": {"AWS": "temp"}, "Action": "s3:PutObject", "Resource": "arn:aws:s3:::photos/*"}]}`)
@@ -189,7 +190,13 @@ func TestARestoreKeepsTheDenialOfAKeyOrSaysThatItCannot(t *testing.T) {
 
 		h.rebuild(s3BackupSettings)
 		h.restore(3, "s3://photos", "cannot deny key temp")
-		h.restore(0, "s3://photos --keys")
+		h.restore(0, "s3://work --keys")
+		wantS3Status(t, h.node(), signerOf("temp", "former"), "GET /photos/a", http.StatusForbidden)
+
+		h.rebuild(s3BackupSettings)
+		h.restore(3, "s3://photos", "or again once the key exists")
+		addTemp("former")
+		h.restore(3, "s3://photos", "by its policy") // its allowance returns only on request
 		wantS3Status(t, h.node(), signerOf("temp", "former"), "GET /photos/a", http.StatusForbidden)
 
 		h.rebuild(s3BackupSettings)
