@@ -215,7 +215,10 @@ func (sc *Scrubber) Scrub(ctx context.Context, o ScrubOptions) error {
 		if errors.Is(err, volume.ErrStale) { // the files have changed, so the next pass starts over
 			state.Pos = format.SuperBlockSize
 		}
-		sc.saveState(state)
+		sc.noteState(state)
+		if state != format.Unscrubbed() || sc.suspicions.Load() > 0 { // on the disk, that state is a sign of damage
+			sc.writeState()
+		}
 		return fmt.Errorf("scrub volume %d: %w", sc.id, err)
 	}
 	if isWhole { // the earlier damage is gone, unless a repair has failed meanwhile

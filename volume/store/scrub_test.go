@@ -213,6 +213,23 @@ func TestScrubGoesOnWhereItWas(t *testing.T) {
 	}
 }
 
+func TestAFirstScrubThatGetsNowhereLeavesNoSignOfDamage(t *testing.T) {
+	t.Parallel()
+	w := newTwin(t)
+	ctx, stop := context.WithCancel(t.Context())
+	stop()
+	if err := w.v.Scrubber().Scrub(ctx, ScrubOptions{Found: func(d Damage) { t.Errorf("%+v", d) }}); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	must(t, w.s.Close())
+	w.s = openStore(t, w.fs)
+	v, err := w.s.Volume(7)
+	must(t, err)
+	if v.HasDamage() || v.Scrubber().AwaitsScrub() {
+		t.Error("the copy counts as damaged")
+	}
+}
+
 func TestAClosedCopyIsNotTakenForDamaged(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t)
