@@ -106,7 +106,7 @@ func (r *settingsRestore) differenceOf(ctx context.Context, saved, present metad
 			d.kinds = append(d.kinds, what)
 		}
 	}
-	note("its policies", slices.Equal(own.Policies, r.policies[saved.Name]) && slices.Equal(present.Attached, saved.Attached))
+	note("its policies", slices.Equal(own.Policies, r.saved[saved.Name].Policies) && slices.Equal(present.Attached, saved.Attached))
 	note("its groups", slices.Equal(present.Groups, saved.Groups))
 	note("its access keys", len(d.accessKeys) == 0 && present.Inactive == saved.Inactive)
 	for _, a := range saved.Further {
@@ -125,7 +125,7 @@ func (r *settingsRestore) differenceOf(ctx context.Context, saved, present metad
 func (r *settingsRestore) otherAccessKeys(ctx context.Context, listed, saved metadata.Key) (ids []string, err error) {
 	for _, a := range listed.Further {
 		i := slices.IndexFunc(saved.Further, func(b metadata.AccessKey) bool {
-			return a.ID == b.ID && a.Inactive == b.Inactive && a.Terms.Equal(b.Terms)
+			return a.ID == b.ID && a.Inactive == b.Inactive && a.Terms.AllowSame(b.Terms)
 		})
 		same := false
 		if i >= 0 {

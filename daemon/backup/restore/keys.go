@@ -75,20 +75,21 @@ func (r *settingsRestore) restoreKeys(ctx context.Context, summary *metadata.Sum
 
 // isSaved reports whether the backup has a key of that name.
 func (r *settingsRestore) isSaved(key string) bool {
-	_, found := r.policies[key]
+	_, found := r.saved[key]
 	return found
 }
 
 // savedKeys returns the keys of the backup, by name, and notes its marks, named policies and groups. It fails if one that is to be
 // replaced is not among them.
 func (r *settingsRestore) savedKeys(ctx context.Context) (saved []metadata.Key, err error) {
-	r.policies = map[string][]metadata.KeyPolicy{}
+	r.saved = map[string]metadata.PutKey{}
 	err = r.selection.Read(ctx, backup.Visitor{
 		Mark:   func(m metadata.Mark) { r.marks.saved = append(r.marks.saved, m) },
 		Policy: func(p *metadata.NamedPolicy) { r.shared.policies = append(r.shared.policies, *p) },
 		Group:  func(g *metadata.Group) { r.shared.groups = append(r.shared.groups, *g) },
 		Key: func(k *metadata.Key, policies []metadata.KeyPolicy) error {
-			saved, r.policies[k.Name] = append(saved, r.selection.openSecrets(*k)), policies
+			saved = append(saved, r.selection.openSecrets(*k))
+			r.saved[k.Name] = metadata.PutKey{Key: *k, Policies: policies}
 			return nil
 		},
 	})

@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
@@ -77,9 +78,9 @@ func (r *settingsRestore) putKey(ctx context.Context, put metadata.PutKey, prese
 			return false, nil
 		}
 	}
-	foreign := r.shared.foreignOf(k.Attached, k.Groups)
-	put.Key.Disabled = k.Disabled || foreign != ""
-	put.Policies = r.policies[k.Name]
+	foreign := r.shared.foreignOf(k)
+	put.Key.Disabled = k.Disabled || len(foreign) > 0
+	put.Policies = r.saved[k.Name].Policies
 	put.Whole = k.IsNewerThanVersion4() || present.IsNewerThanVersion4() // otherwise it would needlessly rule out a downgrade
 	err := r.do(ctx, metadata.Command{PutKey: &put})
 	if !put.Replace && s3error.CodeOf(err) == s3error.EntityAlreadyExists { // the answer to an earlier attempt may be lost
@@ -99,7 +100,9 @@ func (r *settingsRestore) putKey(ctx context.Context, put metadata.PutKey, prese
 	r.report.Warnings = append(r.report.Warnings, metadata.DenialWarnings(k.Name, put.Policies)...)
 	if put.Key.Disabled != k.Disabled {
 		r.noteOtherRights("key " + k.Name)
-		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is restored disabled, because its %s gives other rights here than in the backup; to give it the backup's, restore with --replace-key %[1]s --replace-%[2]s; if it may have those here: weedd s3 key enable %[1]s", k.Name, foreign))
+		r.report.Problems = append(r.report.Problems, fmt.Sprintf("key %s is restored disabled, because it would have other rights than in the backup, by %s; "+
+			"to give it the backup's, restore with --replace-key %[1]s --replace-%[3]s; if it may have those here: weedd s3 key enable %[1]s",
+			k.Name, strings.Join(foreign, " and by "), strings.Join(foreign, " --replace-")))
 	}
 	return true, nil
 }

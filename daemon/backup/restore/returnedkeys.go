@@ -14,8 +14,7 @@ import (
 // withReturnedKeys returns the policy of a bucket. If that is the saved one without some keys, the keys that
 // mayEntitle get their places back. So do the denied keys that exist, unless somebody has removed and added them since.
 func (r *settingsRestore) withReturnedKeys(b, saved *metadata.Bucket, mayEntitle func(key string) bool) string {
-	all := func(string) bool { return true }
-	if policyWithout(b, all, all) != policyWithout(saved, all, all) {
+	if !differOnlyInKeys(b, saved) {
 		return b.Policy
 	}
 	entitled, denied := principalsOf(b, false), principalsOf(b, true)
@@ -24,6 +23,12 @@ func (r *settingsRestore) withReturnedKeys(b, saved *metadata.Bucket, mayEntitle
 		func(key string) bool {
 			return !slices.Contains(denied, key) && (r.lacks(key) || r.sameStore && !r.added[key])
 		})
+}
+
+// differOnlyInKeys reports whether the policies of two buckets are the same, but for keys that one of them has lost.
+func differOnlyInKeys(a, b *metadata.Bucket) bool {
+	all := func(string) bool { return true }
+	return policyWithout(a, all, all) == policyWithout(b, all, all)
 }
 
 // denyInOtherBuckets gives the keys that a restore of one bucket has added their denials in the other buckets.

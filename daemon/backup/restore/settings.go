@@ -32,7 +32,7 @@ type settingsRestore struct {
 	targets    targets
 	shared     shared
 
-	policies map[string][]metadata.KeyPolicy // of the backup, by the name of their key
+	saved map[string]metadata.PutKey // the keys of the backup with their policies, by name
 }
 
 // do sends a command to the store. In a dry run it does nothing.

@@ -103,7 +103,7 @@ func restoreInto(t *testing.T, r *settingsRestore, present *metadata.UpdateBucke
 	t.Helper()
 	r.store, r.selection, r.report = emptyStore{metadata: metatest.New()}, &ObjectSelection{}, &ObjectReport{}
 	r.sameStore = true
-	r.keys, r.policies = map[string]bool{"ann": true, "new": true}, map[string][]metadata.KeyPolicy{"ann": nil}
+	r.keys, r.saved = map[string]bool{"ann": true, "new": true}, map[string]metadata.PutKey{"ann": {}}
 	photos, created := metadata.BucketRef{Name: "photos"}, time.Unix(1e9, 0).UTC()
 	for _, c := range []metadata.Command{
 		{PutKey: &metadata.PutKey{Key: metadata.Key{Name: "ann", AccessKey: "ann", Secret: "secret"}}},
@@ -170,5 +170,29 @@ func TestABucketThatWasAddedAnewIsReportedIfItMayAllowMore(t *testing.T) {
 				t.Errorf("added anew %t, want %q: %s", isAddedAnew, c.by, problems)
 			}
 		}
+	}
+}
+
+func TestOnlyRightsMakeAnAccessKeyDiffer(t *testing.T) {
+	with := func(terms metadata.Terms) metadata.Key {
+		return metadata.Key{Name: "app", Further: []metadata.AccessKey{{ID: "job", Terms: terms}}}
+	}
+	saved := with(metadata.Terms{Policy: "read", Original: "as it was imported"})
+	for terms, want := range map[metadata.Terms]int{
+		{Policy: "read", Original: "as a script gave it", Title: "job"}: 0,
+		{Policy: "write"}: 1,
+		{Policy: "read", Expires: time.Unix(2e9, 0)}: 1,
+	} {
+		if ids, err := new(settingsRestore).otherAccessKeys(t.Context(), with(terms), saved); err != nil || len(ids) != want {
+			t.Errorf("%+v: %v, %v", terms, ids, err)
+		}
+	}
+}
+
+func TestARightThatAKeyHadOnAllBucketsIsNotWider(t *testing.T) {
+	r := settingsRestore{saved: map[string]metadata.PutKey{"root": {Key: metadata.Key{AllBuckets: rights.Own}}, "ann": {}}}
+	present := &metadata.Bucket{Owner: "root", Grants: map[string]rights.Right{"ann": rights.Read}}
+	if wider := r.widerAccess(present, &metadata.Bucket{}); !reflect.DeepEqual(wider, []string{"the right of key ann"}) {
+		t.Errorf("wider by %q", wider)
 	}
 }

@@ -15,24 +15,29 @@ type shared struct {
 	policies []metadata.NamedPolicy // of the backup
 	groups   []metadata.Group       // likewise
 
-	// foreign has the marks of those that have only their name in common with the backup's, and of the groups that have such a policy.
-	foreign []metadata.Mark
-	lacking []string // those that the store lacks, and does not get
+	foreign []metadata.Mark // of those that have only their name in common with the backup's
+	lacking []string        // those that the store lacks, and does not get
 }
 
-// foreignOf returns one of the named policies or groups that is foreign, or "".
-func (s *shared) foreignOf(policies, groups []string) string {
+// foreignOf returns the foreign ones among the policies and groups of a saved key, and among the policies of those groups.
+// Each is named as in "policy app".
+func (s *shared) foreignOf(k metadata.Key) (foreign []string) {
+	policies := k.Attached
+	for _, g := range s.groups {
+		if !slices.Contains(k.Groups, g.Name) {
+			continue
+		}
+		policies = slices.Concat(policies, g.Attached)
+		if slices.Contains(s.foreign, metadata.GroupMark(g.Name)) {
+			foreign = withName(foreign, "group "+g.Name)
+		}
+	}
 	for _, name := range policies {
 		if slices.Contains(s.foreign, metadata.PolicyMark(name)) {
-			return "policy " + name
+			foreign = withName(foreign, "policy "+name)
 		}
 	}
-	for _, name := range groups {
-		if slices.Contains(s.foreign, metadata.GroupMark(name)) {
-			return "group " + name
-		}
-	}
-	return ""
+	return foreign
 }
 
 // restoreShared adds the named policies and groups that the store lacks: all, or else those of some keys.
@@ -89,9 +94,6 @@ func (r *settingsRestore) restoreGroup(ctx context.Context, store manage.Admin, 
 	same := slices.Equal(present.Attached, saved.Attached) && slices.Equal(present.Policies, saved.Policies) && present.Disabled == saved.Disabled
 	c := comparison{mark: metadata.GroupMark(saved.Name), what: "group " + saved.Name, wanted: wanted,
 		replace: slices.Contains(r.opt.ReplaceGroups, saved.Name), saved: saved.Created, present: present.Created, same: same}
-	if r.shared.foreignOf(saved.Attached, nil) != "" {
-		r.shared.foreign = append(r.shared.foreign, c.mark)
-	}
 	if !r.takesPlace(c) || r.opt.DryRun {
 		return nil
 	}

@@ -65,7 +65,7 @@ func (r *settingsRestore) widerAccess(b, saved *metadata.Bucket) (wider []string
 	note("its ownership", b.Ownership != saved.Ownership && saved.Ownership == rights.BucketOwnerEnforced)
 	note("its public access block", saved.PublicAccess != nil && !reflect.DeepEqual(b.PublicAccess, saved.PublicAccess))
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keysOf(b)))) {
-		note("the right of key "+key, r.isSaved(key) && rightOf(key, b) > rightOf(key, saved))
+		note("the right of key "+key, r.isSaved(key) && rightOf(key, b) > max(rightOf(key, saved), r.saved[key].Key.AllBuckets))
 	}
 	return wider
 }
@@ -84,7 +84,7 @@ func rightOf(key string, b *metadata.Bucket) rights.Right {
 
 // mayPublish reports whether the present bucket may show everybody what the saved one did not.
 func mayPublish(present, saved *metadata.Bucket) bool {
-	hasSameAccess := present.Policy == saved.Policy && present.ACL == saved.ACL && reflect.DeepEqual(present.PublicAccess, saved.PublicAccess)
+	hasSameAccess := differOnlyInKeys(present, saved) && present.ACL == saved.ACL && reflect.DeepEqual(present.PublicAccess, saved.PublicAccess)
 	return present.PublicBy() != "" && !hasSameAccess && !showsEverything(saved)
 }
 

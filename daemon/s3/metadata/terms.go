@@ -36,6 +36,11 @@ func (t Terms) Equal(other Terms) bool {
 	return t == other
 }
 
+// AllowSame reports whether two access keys may do the same, and for as long.
+func (t Terms) AllowSame(other Terms) bool {
+	return t.Policy == other.Policy && t.Expires.Equal(other.Expires)
+}
+
 // Document returns the policy under the name that messages give it.
 func (t Terms) Document() KeyPolicy { return KeyPolicy{Name: "access-key", Text: t.Policy} }
 

@@ -164,7 +164,7 @@ func TestAKeyReturnsWithItsAccessKeysAndItsDenials(t *testing.T) {
 
 		h.admin(0, "key remove root")
 		h.admin(0, "key add root --access-key ROOT --secret-file "+rootSecret)
-		h.restore(3, "s3://"+keyFile(t, daemontest.KeyB), "key root was added anew, and differs from the backup's in its policies")
+		h.restore(3, "s3://"+keyFile(t, daemontest.KeyB), "key root differs from the backup's in its policies")
 	})
 }
 

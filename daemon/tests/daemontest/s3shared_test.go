@@ -112,7 +112,10 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 		// Somebody else's policy of that name gives no key of the backup its rights.
 		h.rebuild(s3BackupSettings)
 		h.manage("policy put keep " + fileOf(t, sharedPolicy("Allow", "*")))
-		h.restore(3, "", "policy keep is left out", "key ann is restored disabled")
+		h.restore(3, "", "policy keep is left out", "key ann is restored disabled", "restore with --replace-key ann --replace-policy keep;")
+		wantS3Status(t, h.node(), ann, "GET /photos/a", http.StatusForbidden)
+		h.restore(0, "--replace-key ann --replace-policy keep")
+		wantS3Status(t, h.node(), ann, "GET /photos/a", http.StatusOK)
 		wantS3Status(t, h.node(), ann, "DELETE /photos/a", http.StatusForbidden)
 	})
 }
