@@ -202,12 +202,12 @@ func (e *Export) add(h holder) {
 		return err != nil
 	})
 	copies, doubtsOfCopies := e.policiesOf(h)
-	createsBuckets := h.allows("s3:CreateBucket")
-	if createsBuckets {
-		e.note("Keys that may create buckets get the setting --ownerless-buckets. So they may do there only what their policies allow, as at MinIO.")
+	isOwnerless := e.shared != nil || h.allows("s3:CreateBucket") // 0.5.0 gave the setting only to such keys
+	if isOwnerless {
+		e.note("Keys get the setting --ownerless-buckets. So in a bucket that one creates it may do only what its policies allow, as at MinIO.")
 	}
 	for i, accessKeys := range slices.Collect(slices.Chunk(usable, metadata.MaxAccessKeysOfKey)) {
-		key := metadata.Key{Name: miniopolicy.NameFor(h.name), Further: accessKeys[1:], OwnerlessBuckets: createsBuckets}.WithFirst(accessKeys[0])
+		key := metadata.Key{Name: miniopolicy.NameFor(h.name), Further: accessKeys[1:], OwnerlessBuckets: isOwnerless}.WithFirst(accessKeys[0])
 		if !accessKeys[0].Terms.IsZero() { // a first access key can have none
 			key = key.WithFirst(metadata.NewAccessKey())
 			key.Hidden, key.Further = true, accessKeys
