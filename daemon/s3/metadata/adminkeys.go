@@ -45,7 +45,7 @@ func executeForAdminKey(w *writer, c *Command, kind commandKind) (Result, error)
 func (q *Query) isForAdminKeys() bool {
 	return q.ListKeys != nil || q.GetKey != nil || q.LastUse != nil || q.Secret != nil || q.Explain != nil ||
 		q.ListBuckets != nil || orZero(q.GetBucket) == policy.GetBucketACL || q.Summary != nil || q.Targets != nil ||
-		q.NamedPolicies != nil || q.Groups != nil
+		q.NamedPolicies != nil || q.Groups != nil || q.DeniedIn != nil
 }
 
 func needsToken() error {

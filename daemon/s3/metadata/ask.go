@@ -92,6 +92,8 @@ func answerInStore(r *reader, who rights.Principal, q *Query) (Answer, error) {
 		return selectPolicies(r, *q.NamedPolicies)
 	case q.Groups != nil:
 		return selectGroups(r, *q.Groups)
+	case q.DeniedIn != nil:
+		return deniedIn(r, *q.DeniedIn), nil
 	case q.LastUse != nil:
 		return lastUses(r, *q.LastUse), nil
 	case q.Targets != nil:

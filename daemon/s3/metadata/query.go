@@ -82,6 +82,8 @@ type Query struct {
 	CheckMarking *struct{}
 
 	NamedPolicies, Groups *Selection // for admins
+
+	DeniedIn *string // for admins: the buckets whose policy has a denial that names this key; only their names
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -91,7 +93,7 @@ type Answer struct {
 
 	Key      *Key     // of Secret and GetKey
 	Keys     []Key    // of ListKeys
-	Buckets  []Bucket // of ListBuckets
+	Buckets  []Bucket // of ListBuckets and DeniedIn
 	Object   *Object  // of GetObject
 	Blobs    [][]Blob // of GetBlobs, for each content; of GetObject, for the first parts
 	Objects  []Object // of ListObjects and ListVersions

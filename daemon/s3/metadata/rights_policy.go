@@ -138,6 +138,19 @@ func deletePolicy(w *writer, b *bucket) {
 	w.batch.Delete(idKey(policyTextTable, b.ID))
 }
 
+// deniedIn answers Query.DeniedIn.
+func deniedIn(r *reader, keyName string) (a Answer) {
+	prefix := principalKey(keyName, "")
+	for row := range r.under(prefix...) {
+		name := string(row[len(prefix):])
+		b := need[bucketRow](r, textKey(bucketTable, name))
+		if need[policy.Policy](r, idKey(policyTable, b.ID)).DeniesByName(keyName) {
+			a.Buckets = append(a.Buckets, Bucket{Name: name})
+		}
+	}
+	return a
+}
+
 // deletePrincipal takes a deleted key out of all policies, so that a later key of its name inherits
 // nothing.
 func deletePrincipal(w *writer, keyName string) {

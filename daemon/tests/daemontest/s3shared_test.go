@@ -211,5 +211,6 @@ func TestARestoreKeepsTheDenialOfAKeyOrSaysThatItCannot(t *testing.T) {
 		}
 		h.restore(0, "--replace-key temp")
 		wantS3Status(t, h.node(), signerOf("temp", "former"), "PUT /photos/b", http.StatusOK)
+		h.manage("key remove temp", "Removing key temp ends its denials in the policies of these buckets: photos.")
 	})
 }

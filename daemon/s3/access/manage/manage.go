@@ -5,8 +5,10 @@ package manage
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
@@ -55,6 +57,23 @@ func (a Admin) Do(ctx context.Context, c metadata.Command) error {
 
 // IsMissing reports whether err says that there is no such key, named policy or group.
 func IsMissing(err error) bool { return s3error.CodeOf(err) == s3error.NoSuchEntity }
+
+// RemovalWarning says which denials end with a key, or returns "". A leader before 0.6.0 cannot tell.
+func (a Admin) RemovalWarning(ctx context.Context, key string) (string, error) {
+	answer, err := a.Ask(ctx, metadata.Query{DeniedIn: &key})
+	if isTooOld(err) {
+		return "", nil
+	}
+	if err != nil || len(answer.Buckets) == 0 {
+		return "", err
+	}
+	var names []string
+	for _, b := range answer.Buckets {
+		names = append(names, b.Name)
+	}
+	return fmt.Sprintf("Removing key %s ends its denials in the policies of these buckets: %s. "+
+		"To deny a later key of that name, write %[1]s again in place of deleted:%[1]s there.", key, strings.Join(names, ", ")), nil
+}
 
 // Policies returns all named policies, those that are built in first.
 func (a Admin) Policies(ctx context.Context) (all []metadata.NamedPolicy, _ error) {

@@ -64,6 +64,13 @@ func (p *Policy) Account() string {
 	return ""
 }
 
+// DeniesByName reports whether a denial of p has a key among its principals.
+func (p Policy) DeniesByName(key string) bool {
+	return slices.ContainsFunc(p.Statements, func(s Statement) bool {
+		return s.Deny && !s.Principals.Not && slices.Contains(s.Principals.Members, key)
+	})
+}
+
 // WithoutKeys returns the document with "deleted:NAME" for each principal whose key is gone. A later
 // key of that name is then a stranger to the policy, also after a restore. isDenied tells gone that the principal
 // stands in a denial, so that the policy allows that key more without it.

@@ -153,7 +153,7 @@ func (c KeyChange) CheckNew() error {
 type ChangedKey struct {
 	Key      Key      `json:"key"`
 	Changed  bool     `json:"changed"`
-	Warnings []string `json:"warnings,omitempty"` // of what the policy of a new access key names to no effect
+	Warnings []string `json:"warnings,omitempty"` // of what the policy of a new access key names to no effect, or of the denials that a removal ends
 }
 
 // listKeys returns all keys. It fills in their rights from the owners and the grants of all buckets.
@@ -242,7 +242,7 @@ func (s admin) tryKeyChange(ctx context.Context, c KeyChange) (out ChangedKey, e
 	case err != nil:
 		return out, err
 	case c.Action == Remove:
-		return ChangedKey{Key: old, Changed: true}, s.do(ctx, metadata.Command{DeleteKey: &c.Name})
+		return s.removeKey(ctx, old)
 	}
 	commands, err := s.planKey(ctx, c, old, isNew)
 	if err != nil {
@@ -261,6 +261,18 @@ func (s admin) tryKeyChange(ctx context.Context, c KeyChange) (out ChangedKey, e
 	out.Key, err = s.key(ctx, c.Name)
 	out.Changed = len(commands) > 0
 	return out, err
+}
+
+func (s admin) removeKey(ctx context.Context, key Key) (ChangedKey, error) {
+	out := ChangedKey{Key: key, Changed: true}
+	warning, err := s.manager(ctx).RemovalWarning(ctx, key.Name)
+	if err != nil {
+		return ChangedKey{}, err
+	}
+	if warning != "" {
+		out.Warnings = []string{warning}
+	}
+	return out, s.do(ctx, metadata.Command{DeleteKey: &key.Name})
 }
 
 // planKey returns the command that makes the key as c asks for, or none if it is so already. c must have both an access

@@ -97,7 +97,8 @@ others may know its secret, first run "weedd s3 key set NAME --rotate".` + admin
 			Use:   "remove NAME",
 			Short: "Remove a key",
 			Long: `Remove a key, with all its access keys. Every master refuses its requests at once. Its
-buckets and their objects stay, without an owner.` + adminHelp,
+buckets and their objects stay, without an owner. A later key of that name gets neither its
+rights nor its denials in the policies of buckets.` + adminHelp,
 			Example: `  weedd s3 key remove viewer`,
 		}),
 	)
@@ -254,6 +255,7 @@ func (o *keyOptions) run(cmd *cobra.Command, name string) error {
 	if err := o.post(cmd, s3admin.KeysPath, change, &done.ChangedKey); err != nil {
 		return err
 	}
+	printWarnings(cmd, done.Warnings)
 	if done.Changed {
 		warnOfKeySecret(cmd, change)
 	}

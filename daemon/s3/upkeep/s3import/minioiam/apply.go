@@ -313,8 +313,7 @@ func (r *run) update(ctx context.Context, planned plannedKey) (Key, error) {
 	case r.mayChange(stored) && (difference != "" || tagOf(stored.Key, stateTag) != planned.state):
 		return planned.reportAs(Updated), r.put(ctx, planned.PutKey, planned.state, &stored.Key)
 	case difference != "":
-		return Key{stored.Name, Exists, []string{fmt.Sprintf("A key of this name exists with %s, and stays as it is. "+
-			"If you have changed or revoked it here, leave it so. Only if the source's secrets and rights are to hold again, run weedd s3 key remove %s, and repeat the import.", difference, stored.Name)}}, nil
+		return r.reportDifference(ctx, stored.Name, difference)
 	case r.Follow && len(stored.Tags) == 0: // 0.5.0 has imported it, and from now on it follows
 		err = r.put(ctx, metadata.PutKey{Key: stored.Key, Policies: stored.policies}, planned.state, &stored.Key)
 	}
@@ -322,6 +321,17 @@ func (r *run) update(ctx context.Context, planned plannedKey) (Key, error) {
 		return Key{stored.Name, Unchanged, planned.doubts}, err
 	}
 	return planned.reportAs(Unchanged), err
+}
+
+// reportDifference returns the report of a key that differs from the planned one, and stays so.
+func (r *run) reportDifference(ctx context.Context, name, difference string) (Key, error) {
+	notes := []string{fmt.Sprintf("A key of this name exists with %s, and stays as it is. If you have changed or revoked it here, leave it so. "+
+		"Only if the source's secrets and rights are to hold again, run weedd s3 key remove %s, and repeat the import.", difference, name)}
+	warning, err := r.admin().RemovalWarning(ctx, name)
+	if warning != "" {
+		notes = append(notes, warning)
+	}
+	return Key{name, Exists, notes}, err
 }
 
 // difference says how a stored key differs from the planned one, or returns "".

@@ -228,11 +228,35 @@ func TestApplicationsKeepTheirSecretsAndTheReportHasNone(t *testing.T) {
 func TestAKeyDoesNotOwnTheBucketsThatItCreates(t *testing.T) {
 	l := newLab(t)
 	l.apply(realExport, false)
-	key := l.ask(metadata.Query{Secret: new("creator")}).Key
-	caller := metadata.Caller{AccessKey: key.AccessKey, Serial: key.Serial}
-	_, err := l.Do(t.Context(), metadata.Command{Caller: caller, Bucket: metadata.BucketRef{Name: "new-1"}, CreateBucket: &metadata.CreateBucket{}})
-	l.check(err)
+	create := func(name, bucket string) {
+		key := l.ask(metadata.Query{Secret: &name}).Key
+		caller := metadata.Caller{AccessKey: key.AccessKey, Serial: key.Serial}
+		_, err := l.Do(t.Context(), metadata.Command{Caller: caller, Bucket: metadata.BucketRef{Name: bucket}, CreateBucket: &metadata.CreateBucket{}})
+		l.check(err)
+	}
+	create("creator", "new-1")
 	l.expect("creator", "PutObject new-1/a, !GetObject new-1/a, !PutBucketPolicy new-1")
+
+	l.edit("nobody", func(k *metadata.Key) { k.Attached = []string{"readwrite"} })
+	create("nobody", "later")
+	l.edit("nobody", func(k *metadata.Key) { k.Attached = nil })
+	l.expect("nobody", "!GetObject later/a, !PutBucketPolicy later")
+}
+
+func TestTheAdviceToRemoveAKeyNamesTheDenialsThatWouldEnd(t *testing.T) {
+	l := newLab(t)
+	e := l.export(files{})
+	l.follow(e, "u added")
+	l.edit("u", func(k *metadata.Key) { k.RequestLimit = 50 })
+	for bucket, effect := range map[string]string{"photos": "Deny", "web-logs": "Allow"} {
+		document := `{"Statement": {"Effect": "` + effect + `", "Principal": {"AWS": "u"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::` + bucket + `/*"}}`
+		l.do(metadata.Command{Bucket: metadata.BucketRef{Name: bucket}, UpdateBucket: &metadata.UpdateBucket{Policy: &document}})
+	}
+	result, err := e.Apply(t.Context(), l, Options{Source: source})
+	l.check(err)
+	if advice := strings.Join(result.Unmatched(), ""); !strings.Contains(advice, "ends its denials in the policies of these buckets: photos.") {
+		t.Error(advice)
+	}
 }
 
 func TestDryInterruptedAndRepeatedRunsAgree(t *testing.T) {
