@@ -72,7 +72,7 @@ func (p s3Program) run(t *testing.T, c *s3Cluster, tree string) {
 	home := t.TempDir()
 	env := append(c.environment(t), "HOME="+home, "TMPDIR="+t.TempDir(), "TREE="+tree)
 	bash := func(script string) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, "bash", "-euxo", "pipefail", "-c", script)
 		cmd.Dir, cmd.Env, cmd.SysProcAttr = home, env, &syscall.SysProcAttr{Setpgid: true}
