@@ -127,6 +127,8 @@ func foreignActions(d Document) (warnings []string) {
 		switch _, isElsewhere := withoutOtherResources(statement); {
 		case len(names) > 0:
 			warnings = append(warnings, fmt.Sprintf("Policy %q: Statement %d has no effect for %s, since weedd decides no such action.", d.Name, i+1, strings.Join(names, ", ")))
+		case slices.ContainsFunc(statement.child("NotAction").items(), func(n node) bool { return n.text == "s3:*" || n.text == "*" }):
+			warnings = append(warnings, fmt.Sprintf("Policy %q: Statement %d has no effect, since its NotAction leaves no action of S3.", d.Name, i+1))
 		case isElsewhere:
 			warnings = append(warnings, fmt.Sprintf("Policy %q: Statement %d has no effect, since none of its resources begins with %s.", d.Name, i+1, arn))
 		}

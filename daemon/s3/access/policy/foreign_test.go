@@ -17,6 +17,7 @@ func TestWhatWeeddLacksHasNoEffectAndGetsAWarning(t *testing.T) {
 	for statement, warning := range map[string]string{
 		`{"Effect": "Allow", "Action": ["s3:ListAllMyBuckets", "s3:HeadBucket"], "Resource": "*"}`:                                            `"s3:HeadBucket"`,
 		`{"Effect": "Allow", "Action": "ec2:CreateSnapshot", "Resource": "arn:aws:ec2:*:*:volume/*", "Condition": {"Odd": {"ec2:Owner": 1}}}`: `"ec2:CreateSnapshot"`,
+		`{"Effect": "Deny", "NotAction": "s3:*", "NotResource": ["@b", "@b/*"]}`:                                                              "its NotAction leaves no action",
 		`{"Effect": "Allow", "Action": ["admin:*"]}`:                                                                                          `"admin:*"`,
 		`{"Effect": "Allow", "Action": ["kms:Decrypt", "s3:GetObject"], "Resource": ["arn:aws:kms:r:1:key/k", "@c/*"]}`:                       `"kms:Decrypt"`,
 		`{"Effect": "Allow", "Action": ["s3:PutObjekt"], "Resource": "*"}`:                                                                    `"s3:PutObjekt"`,

@@ -62,5 +62,10 @@ var idleActions = map[string]uint8{"s3:getaccountpublicaccessblock": 5, "s3:list
 
 // hasOnlyIdleActions reports whether s names no action that weedd has.
 func (s *Statement) hasOnlyIdleActions() bool {
-	return !s.Actions.Not && !slices.ContainsFunc(s.Actions.Members, isEvaluated)
+	for _, row := range Actions {
+		if s.Actions.has(row.Lower) {
+			return false
+		}
+	}
+	return true
 }
