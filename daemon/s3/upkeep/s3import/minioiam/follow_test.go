@@ -98,6 +98,25 @@ func TestAnUneditedKeyFollowsTheSource(t *testing.T) {
 	}
 }
 
+func TestTheTranslationOfAServiceAccountsPolicyIsReported(t *testing.T) {
+	const reading = `"Action": ["s3:GetObject"], "Resource": ["@photos/*"]`
+	for statement, want := range map[string]string{
+		`"Effect": "Allow", "Condition": {"DateLessThan": {"aws:CurrentTime": ["2099-01-01T00:00:00Z"]}}, ` + reading: "is left out",
+		`"Effect": "Allow", "Condition": {"IpAddress": {"aws:SourceIp": ["10.0.0.0/8"]}}, ` + reading:                 "access.proxies",
+		`"Effect": "Deny", "Action": ["s3:GetObject"], "Resource": ["@photos"]`:                                       "no request can meet",
+	} {
+		l := newLab(t)
+		e := l.export(withAccount(never + `, "sessionPolicy": {"Version": "2012-10-17", "Statement": [{` + statement + `}]}`))
+		result, err := e.Apply(t.Context(), l, Options{Source: source})
+		l.check(err)
+		if !slices.ContainsFunc(result.Notes, func(note string) bool {
+			return strings.Contains(note, `Service account "job"`) && strings.Contains(note, want)
+		}) {
+			t.Errorf("%s: %q", statement, result.Notes)
+		}
+	}
+}
+
 func TestAReviewLastsUntilItsReasonsChange(t *testing.T) {
 	l := newLab(t)
 	e := l.export(withAccount(`"expiration": null`))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/daemon/s3/access/miniopolicy"
+	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/metadata"
 )
 
@@ -75,7 +76,7 @@ func translate(a *assets, names *naming) *Export {
 			continue
 		}
 		if e.shared != nil {
-			account, accessKey.Terms = a.withTerms(name, account)
+			account, accessKey.Terms = e.withTerms(name, account)
 		}
 		if h := a.holderOfAccount(account, accessKey); len(h.doubts) > 0 {
 			e.add(h)
@@ -95,8 +96,9 @@ func translate(a *assets, names *naming) *Export {
 func sortedNames[V any](byName map[string]V) []string { return slices.Sorted(maps.Keys(byName)) }
 
 // withTerms returns the terms that a service account gets, and the account without what those take care of.
-// The policy stays with an account that needs a review, and so becomes a key of its own.
-func (a *assets) withTerms(name string, account serviceAccount) (serviceAccount, metadata.Terms) {
+// The policy stays with an account that needs a review, and so becomes a key of its own. Otherwise what its translation
+// has changed is noted here.
+func (e *Export) withTerms(name string, account serviceAccount) (serviceAccount, metadata.Terms) {
 	terms := metadata.Terms{ServiceAccount: true}
 	if described := (metadata.Terms{ServiceAccount: true, Title: account.Name, Description: account.Description}); described.Check() == nil {
 		terms = described
@@ -104,15 +106,27 @@ func (a *assets) withTerms(name string, account serviceAccount) (serviceAccount,
 	if account.Expiration != nil && account.Expiration.Unix() > 0 {
 		terms.Expires, account.Expiration = account.Expiration.UTC(), &time.Time{}
 	}
-	_, isOfUser := a.users[account.Parent]
+	_, isOfUser := e.assets.users[account.Parent]
 	if own := account.ownPolicy(); own != nil && len(own.Statement) > 0 && isOfUser && account.Expiration != nil {
 		narrowed, p := terms, miniopolicy.TranslateFor(account.Parent, name, *own)
 		narrowed.Policy, narrowed.Original = p.Text(), own.String()
 		if len(p.Doubts) == 0 && narrowed.Check() == nil {
 			terms, account.SessionPolicy, account.Claims = narrowed, nil, nil
+			e.noteOwnPolicy(name, p)
 		}
 	}
 	return account, terms
+}
+
+// noteOwnPolicy notes how the policy that narrows a service account differs from the one at MinIO.
+func (e *Export) noteOwnPolicy(account string, p miniopolicy.Policy) {
+	notes := p.Notes
+	if err := policy.CheckDenials(metadata.KeyPolicy{Name: account, Text: p.Text()}, metadata.CheckBucketName); err != nil {
+		notes = append(notes, err.Error())
+	}
+	for _, note := range notes {
+		e.note(fmt.Sprintf("Service account %q has a policy of its own. %s", account, note))
+	}
 }
 
 // isForeign reports whether a service account has rights that the export does not show: from a group that its user has left,
