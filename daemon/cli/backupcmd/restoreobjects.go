@@ -355,7 +355,7 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 		p.linef("  to make one as in the backup, even with what you have revoked: %s", again("--replace-key", "NAME"))
 	}
 	if len(r.UnknownKeys) > 0 {
-		p.linef("warning: keys that the backup lacks keep their rights, also to what was restored: %s", nameSome(r.UnknownKeys, len(r.UnknownKeys)))
+		p.linef("warning: keys that the backup lacks stay, and their rights, policies and groups apply also to what was restored: %s", nameSome(r.UnknownKeys, len(r.UnknownKeys)))
 		p.linef("  if a script has added one that you had removed: weedd s3 key remove NAME")
 	}
 	if len(r.OtherKeys) > 0 {

@@ -75,6 +75,10 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 		h.manage("key access add ann --access-key reader --policy " + fileOf(t, sharedPolicy("Allow", "Get*")) + secret)
 		h.manage("key access add ann --access-key lent --expires 10m" + secret)
 		h.run(0, h.backupLine()+" --json", `"newer_rights": 3`)
+		h.manage("key access add ann --access-key brief --expires 2s"+secret, "access key brief has its end at")
+		testkit.Await(t, "an access key that has expired cannot be activated", func() error {
+			return h.command(t.Context(), h.c.Dial, "s3 key access activate ann brief --master "+h.c.MasterList()).Want(1, "has expired")
+		})
 		h.manage("key access remove ann reader")
 		h.restore(0, "", "than in the backup, and keep them: ann")
 

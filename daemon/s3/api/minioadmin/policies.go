@@ -33,7 +33,7 @@ func checkTranslation(p miniopolicy.Policy) error {
 	if len(p.Doubts) == 0 {
 		return nil
 	}
-	return s3error.New(s3error.MalformedPolicy, "The policy is refused, since it would not mean the same as at MinIO. %s weedd s3 policy put takes a policy as Amazon reads it.", p.Doubts[0])
+	return s3error.New(s3error.MalformedPolicy, "The policy is refused, since it would not mean the same as at MinIO. %s Change that statement.", p.Doubts[0])
 }
 
 // addPolicy stores a policy as it was given, and beside it what it means at MinIO.

@@ -27,6 +27,8 @@ type AccessKey struct {
 	Expires        time.Time `json:"expires,omitzero"`
 	Policy         string    `json:"policy,omitempty"`          // that narrows it
 	ServiceAccount bool      `json:"service_account,omitempty"` // mc admin has made it
+
+	Warnings []string `json:"warnings,omitempty"` // how its policy differs from the one that MinIO's client has given
 }
 
 func accessKeysOf(k *metadata.Key, uses map[string]metadata.LastUse) []AccessKey {
@@ -35,7 +37,7 @@ func accessKeysOf(k *metadata.Key, uses map[string]metadata.LastUse) []AccessKey
 		use := uses[a.ID]
 		list = append(list, AccessKey{
 			ID: a.ID, Active: !a.Inactive, Created: a.Created.UTC(), LastUsed: use.At.UTC(), KnownSince: use.Since.UTC(),
-			Expires: a.Terms.Expires, Policy: a.Terms.Policy, ServiceAccount: a.Terms.ServiceAccount,
+			Expires: a.Terms.Expires, Policy: a.Terms.Policy, ServiceAccount: a.Terms.ServiceAccount, Warnings: changesTo(a.ID, a.Terms.Original),
 		})
 	}
 	return list
@@ -114,6 +116,8 @@ func (s server) planAccessKey(ctx context.Context, c AccessKeyChange, key Key) (
 			return nil, fmt.Errorf("%w: action set needs active", volume.ErrBadRequest)
 		case i < 0:
 			return nil, s3error.New(s3error.NoSuchEntity, "key %s has no access key %.128q; weedd s3 key access list shows them", c.Key, c.AccessKey)
+		case *c.Active && (metadata.Terms{Expires: key.AccessKeys[i].Expires}).CheckTime(s.Now()) != nil:
+			return nil, s3error.New(s3error.InvalidRequest, "access key %s has expired, and its end never changes; add another with weedd s3 key access add %s", c.AccessKey, c.Key)
 		case key.AccessKeys[i].Active == *c.Active:
 			return nil, nil
 		}

@@ -120,12 +120,18 @@ func warningsOf(p metadata.NamedPolicy) (warnings []string) {
 	if err := policy.CheckDenials(d, metadata.CheckBucketName); err != nil {
 		warnings = append(warnings, err.Error())
 	}
-	var original miniopolicy.Document
-	if json.Unmarshal([]byte(p.Original), &original) != nil {
+	if p.Original == "" {
 		return append(warnings, policy.Warnings(d, metadata.CheckBucketName)...)
 	}
-	translated := miniopolicy.Translate(p.Name, original)
-	return slices.Concat(warnings, translated.Doubts, translated.Notes)
+	return append(warnings, changesTo(p.Name, p.Original)...)
+}
+
+// changesTo says what the translation of a policy of MinIO has changed.
+func changesTo(name, original string) []string {
+	var d miniopolicy.Document
+	_ = json.Unmarshal([]byte(original), &d) // without one, nothing has changed
+	translated := miniopolicy.Translate(name, d)
+	return slices.Concat(translated.Doubts, translated.Notes)
 }
 
 // Group is a group as admins see it.

@@ -74,7 +74,11 @@ func changingGroup(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		if err := o.post(cmd, s3admin.GroupsPath, change, &done); err != nil {
 			return err
 		}
-		return o.print(cmd, done, outcomeOfShared("group", change.Name, action, done.Changed))
+		text := outcomeOfShared("group", change.Name, action, done.Changed)
+		if action != s3admin.Remove { // it may have had others before
+			text += fmt.Sprintf("its policies: %s; its members: %s\n", describeNames(done.Group.Attached), describeNames(done.Group.Members))
+		}
+		return o.print(cmd, done, text)
 	}
 	return cmd
 }

@@ -113,6 +113,9 @@ secret is printed then, and you can safely repeat the command, if an end is give
 				return err
 			}
 			printWarnings(cmd, done.Warnings)
+			if !change.Expires.IsZero() && !o.json {
+				fmt.Fprint(cmd.ErrOrStderr(), termLines(s3admin.AccessKey{ID: a.ID, Expires: change.Expires}))
+			}
 			if isDrawn {
 				done.Secret, done.Changed = a.Secret, true // also if an earlier attempt, whose answer was lost, has added it
 				return o.printSecret(cmd, done, fmt.Sprintf("key %s got a further access key", args[0]), a)
@@ -218,6 +221,9 @@ func termLines(a s3admin.AccessKey) (lines string) {
 	}
 	if a.Policy != "" {
 		lines += fmt.Sprintf("access key %s is narrowed by a policy, which --json shows\n", a.ID)
+	}
+	for _, warning := range a.Warnings {
+		lines += "  " + command.EscapeLine(warning) + "\n"
 	}
 	return lines
 }
