@@ -30,7 +30,7 @@ func (d *Daemon) newApplier(store metadata.Store) *declaration.Applier {
 		d.log.Warn(note)
 	}
 	for _, warning := range d.s3.declared.Warnings() {
-		d.log.Warn("a declared policy has a denial without effect", "problem", warning)
+		d.log.Warn("a part of a declared policy has no effect", "problem", warning)
 	}
 	return declaration.NewApplier(declaration.Options{
 		Declaration: d.s3.declared, Metadata: store, Note: d.noteDeclared, Log: d.log,

@@ -120,7 +120,12 @@ type comparison struct {
 func (r *settingsRestore) takesPlace(c comparison) bool {
 	isPart, isChangedSince := !c.wanted && r.selection.Scope.Bucket != "", r.sameStore && c.present.Equal(c.saved)
 	switch isMissing := c.present.IsZero(); {
-	case c.replace, c.wanted && isMissing, c.wanted && r.marks.isFirst && slices.Contains(r.marks.present, c.mark):
+	case c.replace, c.wanted && isMissing:
+		return true
+	case c.wanted && r.marks.isFirst && slices.Contains(r.marks.present, c.mark):
+		if !c.same {
+			r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("The declared %s gives way to the backup's, which has other rights. These hold for the declared keys too.", c.what))
+		}
 		return true
 	case c.same && !isMissing, isPart && (isMissing || isChangedSince):
 	case isMissing:

@@ -38,7 +38,7 @@ func TestAStoredRestoredOrDeclaredDenialWithoutEffectIsNamed(t *testing.T) {
 		h.restore(0, "", `warning: Key "app"`, warning)
 
 		h.c.Expect(stored)
-		h.c.Expect("a declared policy has a denial without effect")
+		h.c.Expect("a part of a declared policy has no effect")
 		n = h.node()
 		n.Stop()
 		n.Config.S3.Declaration = fmt.Sprintf("[[keys]]\nname = 'shop'\nsecret_file = %q\npolicies.keep = '%s'\n", h.operatorsFile("secret"), idleDenial)

@@ -84,7 +84,7 @@ func TestSharedPoliciesAndTermsSurviveARestore(t *testing.T) {
 
 		// A policy that only the declaration has brought gives way to the backup's.
 		h.rebuild(declaringStaff(t, "PutBucketPolicy"))
-		h.restore(0, "")
+		h.restore(0, "", "The declared policy keep gives way")
 		wantS3Status(t, h.node(), ann, "DELETE /photos/a", http.StatusForbidden)
 		wantS3Status(t, h.node(), reader, "GET /photos/a", http.StatusOK)
 		wantS3Status(t, h.node(), reader, "PUT /photos/a", http.StatusForbidden)
