@@ -25,7 +25,7 @@ var layers = []layer{
 		"volume/base/kernel", "volume/base/iolock", "volume/base/progress", "volume/base/pace", "volume/base/vfs", "volume/base/vnet", "volume/base/trace",
 		"volume/base/textfile", "volume/base/bypass", "daemon/s3/data/md5lanes", "cluster/summary", "volume/needle", "volume/erasure",
 		"volume/base/membudget", "volume/bulk", "daemon/s3/metadata/positional", "daemon/s3/data/checksum", "daemon/s3/api/s3error",
-		"daemon/s3/access/policy", "daemon/s3/access/rights", "daemon/s3/api/s3rules", "daemon/s3/data/seal", "daemon/s3/access/miniobody",
+		"daemon/s3/access/policy", "daemon/s3/access/rights", "daemon/s3/api/s3rules", "daemon/s3/data/seal", "daemon/s3/data/customerkey", "daemon/s3/access/miniobody",
 	}},
 	{name: "the metadata of S3", packages: []string{
 		"daemon/s3/metadata", "daemon/s3/access/lastuse", "daemon/s3/access/requestlimit",
