@@ -42,12 +42,14 @@ type Metadata struct {
 	MarkedBuckets int `json:"marked_buckets,omitempty"`
 	// NewerRights counts the named policies, groups, keys and buckets' policies that releases before 0.6.0 cannot restore.
 	NewerRights int `json:"newer_rights,omitempty"`
+	// CustomerKeyVersions are encrypted with keys of their clients. Releases before 0.6.0 cannot restore them.
+	CustomerKeyVersions int64 `json:"customer_key_versions,omitempty"`
 }
 
 // format returns the lowest format of a run that can have this metadata.
 func (n *Metadata) format() int {
 	switch {
-	case n.MarkedBuckets > 0, n.NewerRights > 0:
+	case n.MarkedBuckets > 0, n.NewerRights > 0, n.CustomerKeyVersions > 0:
 		return markedFormat
 	case n.NewerKeys > 0:
 		return newerKeysFormat

@@ -109,6 +109,7 @@ func exportMetadata(ctx context.Context, store admincall.Client, dir *backup.Ses
 			return &backup.Metadata{
 				Store: e.Store, Sum: sum, Keys: e.Keys, Buckets: e.Buckets, Objects: e.Objects, Bytes: e.Bytes, Uploads: e.Uploads, Versions: e.Versions,
 				EncryptionKeys: e.EncryptionKeys, NewerKeys: e.NewerKeys, MarkedBuckets: e.MarkedBuckets, NewerRights: e.NewerRights,
+				CustomerKeyVersions: e.CustomerKeyVersions,
 			}, nil
 		}
 		if !errors.Is(err, admin.ErrNoMaster) || lines.written == 0 || attempt == exportAttempts {

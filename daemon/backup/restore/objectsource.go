@@ -165,7 +165,7 @@ func (s *ObjectSelection) Read(ctx context.Context, visit backup.Visitor) error 
 // Close closes the files of the backup.
 func (s *ObjectSelection) Close() { s.logs.close() }
 
-// WriteObject writes the bytes of an object. It fails after a part that does not have its MD5.
+// WriteObject writes the stored bytes of an object. It fails after a part that does not have its MD5.
 func (s *ObjectSelection) WriteObject(ctx context.Context, w io.Writer, o *backup.Object) error {
 	for i := range o.Parts {
 		if err := s.writePart(ctx, w, o, i); err != nil {

@@ -186,7 +186,7 @@ func (w *objectWriter) write(ctx context.Context, bucket metadata.BucketRef, o *
 }
 
 func contentOf(p metadata.Part) metadata.Content {
-	return metadata.Content{MD5: p.MD5, Checksum: p.Checksum}
+	return metadata.Content{MD5: p.MD5, Checksum: p.Checksum, Customer: p.Customer}
 }
 
 // writeParts sends the parts that are not stored yet, or have lost their bytes.

@@ -32,7 +32,7 @@ func (u restoreUpload) open(ctx context.Context) (id string, stored map[int]meta
 			return ref.ID, stored, err
 		}
 	}
-	create := &metadata.CreateUpload{Key: u.object.Key, Meta: metadata.Meta{User: []metadata.Pair{uploadMark}}}
+	create := &metadata.CreateUpload{Key: u.object.Key, Meta: metadata.Meta{User: []metadata.Pair{uploadMark}}, KeyCheck: u.object.KeyCheck}
 	result, err := u.store.Do(ctx, metadata.Command{Bucket: u.bucket, CreateUpload: create})
 	return result.UploadID, nil, err
 }
@@ -58,12 +58,12 @@ func (u restoreUpload) list(ctx context.Context) (refs []metadata.UploadRef, err
 	return refs, err
 }
 
-// storedParts returns the contents of an upload's parts, and nil if one of them is not of the object.
+// storedParts returns the contents of an upload's parts, and nil if the upload or one of them is not of the object.
 func (u restoreUpload) storedParts(ctx context.Context, ref metadata.UploadRef) (map[int]metadata.ContentID, error) {
 	stored, wanted := map[int]metadata.ContentID{}, u.object.Parts
 	for page := (metadata.ListParts{Upload: ref, Limit: metadata.MaxPage}); ; {
 		answer, err := u.store.Ask(ctx, metadata.Query{Bucket: u.bucket, ListParts: &page})
-		if err != nil {
+		if err != nil || answer.Upload.KeyCheck != u.object.KeyCheck {
 			return nil, err
 		}
 		for _, p := range answer.Parts {

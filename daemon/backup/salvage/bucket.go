@@ -88,13 +88,13 @@ func (b bucket) look(ctx context.Context, name string, o *Object) (place, error)
 // the object has the ETag that it had.
 func (b bucket) write(ctx context.Context, name string, o *Object, progress func(int64)) (err error) {
 	restore := &metadata.RestoreObject{
-		Object:    metadata.Object{Key: name, Size: o.Size, Modified: o.Modified, Meta: metadata.Meta{User: []metadata.Pair{{Name: mark, Value: o.ID}}}},
+		Object:    metadata.Object{Key: name, Size: o.Size, Modified: o.Modified, Meta: metadata.Meta{User: []metadata.Pair{{Name: mark, Value: o.ID}}}, KeyCheck: o.keyCheck()},
 		Condition: metadata.Condition{IfNoneMatch: "*"},
 	}
 	if o.Parts > 0 {
 		err = b.writeInParts(ctx, restore, o, progress)
 	} else {
-		restore.Content.Blobs = o.contents[0].blobs
+		restore.Content = metadata.Content{Blobs: o.contents[0].blobs, Customer: o.contents[0].customer}
 		err = b.store.Copy(ctx, metadata.Command{Bucket: b.ref, RestoreObject: restore})
 		progress(o.Size)
 	}
@@ -110,14 +110,14 @@ func (b bucket) writeInParts(ctx context.Context, restore *metadata.RestoreObjec
 	if err := b.abortUploads(ctx, key); err != nil { // those of an interrupted salvage
 		return err
 	}
-	created, err := b.store.Do(ctx, metadata.Command{Bucket: b.ref, CreateUpload: &metadata.CreateUpload{Key: key}})
+	created, err := b.store.Do(ctx, metadata.Command{Bucket: b.ref, CreateUpload: &metadata.CreateUpload{Key: key, KeyCheck: o.keyCheck()}})
 	if err != nil {
 		return err
 	}
 	defer b.abortUploads(ctx, key) // what it leaves only takes room, until the next salvage or the end of the bucket
 	restore.Upload = created.UploadID
 	for _, c := range o.contents {
-		put := &metadata.PutPart{Upload: metadata.UploadRef{Key: key, ID: restore.Upload}, Number: c.part, Content: metadata.Content{Blobs: c.blobs}}
+		put := &metadata.PutPart{Upload: metadata.UploadRef{Key: key, ID: restore.Upload}, Number: c.part, Content: metadata.Content{Blobs: c.blobs, Customer: c.customer}}
 		if err := b.store.Copy(ctx, metadata.Command{Bucket: b.ref, PutPart: put}); err != nil {
 			return err
 		}

@@ -67,8 +67,14 @@ func isAboutName(err error) bool {
 	return volume.IsAny(err, fs.ErrExist, syscall.ENOTDIR, syscall.ENAMETOOLONG, syscall.EINVAL, syscall.EILSEQ)
 }
 
+// ErrCustomerKey says that a directory would get only the cipher text of an object.
+var ErrCustomerKey = errors.New("it is encrypted with a key of its client (SSE-C); salvage into a bucket, and download it with that key")
+
 // look takes a file for a copy of o if it has o's size, and either its time or its bytes.
 func (d *directory) look(ctx context.Context, name string, o *Object) (place, error) {
+	if !o.keyCheck().IsZero() {
+		return unusable, ErrCustomerKey
+	}
 	if !isPossiblePath(name) || o.isPrefix && name == o.Name() {
 		return unusable, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 )
 
@@ -29,6 +30,9 @@ type Object struct {
 	isPrefix bool      // another object's key continues this one with a slash
 }
 
+// keyCheck is zero unless o is encrypted with a key of its client.
+func (o *Object) keyCheck() customerkey.Check { return o.contents[0].customer.Check }
+
 // content is what one request has stored.
 type content struct {
 	part     int
@@ -36,6 +40,7 @@ type content struct {
 	size     int64
 	appended int64 // of its latest blob
 	complete bool
+	customer customerkey.Stamp
 }
 
 // assemble groups pieces into one object for each upload, sorted by bucket and key, the newest
@@ -115,7 +120,7 @@ func latestContent(pieces []piece) (best content) {
 
 // contentOf joins the pieces of one write. A piece whose write was repeated may be stored twice.
 func contentOf(pieces []piece) content {
-	c := content{part: pieces[0].Part, complete: pieces[len(pieces)-1].Last}
+	c := content{part: pieces[0].Part, complete: pieces[len(pieces)-1].Last, customer: pieces[0].Customer}
 	for twins := range runs(pieces, func(a, b piece) bool { return a.Offset == b.Offset }) {
 		p := twins[0]
 		c.complete = c.complete && p.Offset == c.size

@@ -74,13 +74,10 @@ func TestWithoutAKeyEncryptionIsRefusedWithTheSettingToAdd(t *testing.T) {
 
 func TestOtherKindsOfEncryptionStayRefused(t *testing.T) {
 	t.Parallel()
-	const customerKey = "X-Amz-Server-Side-Encryption-Customer-Key: a2V5"
 	l := newLab(t)
 	l.encrypt()
 	l.ann.send("PUT /bucket/k", "bytes").is(200)
 	l.ann.send("PUT /bucket/new", "bytes", sse+"aws:kms").fails(s3error.NotImplemented, "aws:kms")
-	l.ann.send("PUT /bucket/new", "bytes", customerKey).fails(s3error.NotImplemented).lacks("a2V5")
-	l.ann.send("PUT /bucket/new", "bytes", customerKey, sseS3).fails(s3error.InvalidArgument).lacks("a2V5")
 	l.ann.send("PUT /bucket/new", "bytes", sse+"AES192").fails(s3error.InvalidArgument)
 	l.ann.send("PUT /bucket/new", "bytes", sseS3, sse+"aws:kms").fails(s3error.InvalidArgument)
 	l.ann.send("GET /bucket/k", "", sseS3).fails(s3error.InvalidArgument)

@@ -9,6 +9,7 @@ import (
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/secondsite"
 	"weedd/daemon/s3/upkeep/lifecycle"
@@ -22,6 +23,7 @@ func operations(store metadata.Store, blobStore blobs.Store, resizer objects.Res
 	onPart := s3request.EncryptionHeaders()
 	onWrite := slices.Concat(onPart, []string{"If-Match", "If-None-Match"})
 	onPut := slices.Concat(onWrite, s3request.LockHeaders())
+	onCopy := customerkey.OfSource.Names()
 	onDelete := []string{"If-Match", "X-Amz-If-Match-Size", "X-Amz-If-Match-Last-Modified-Time"}
 	l := lifecycle.New(store)
 	return []operation{
@@ -53,7 +55,7 @@ func operations(store metadata.Store, blobStore blobs.Store, resizer objects.Res
 
 		// Objects.
 		{name: "PutObject", request: "PUT /bucket/key", handle: o.Put, kind: web.Write, obeys: onPut, needs: policy.PutObject},
-		{name: "CopyObject", request: "PUT /bucket/key x-amz-copy-source", handle: o.Copy, kind: web.Write, obeys: onPut, needs: policy.PutObject},
+		{name: "CopyObject", request: "PUT /bucket/key x-amz-copy-source", handle: o.Copy, kind: web.Write, obeys: slices.Concat(onPut, onCopy), needs: policy.PutObject},
 		{name: "PostObject", request: "POST /bucket", handle: o.PostForm, kind: web.Write},
 		{name: "GetObject", request: "GET /bucket/key", handle: o.Get, kind: web.Read, versions: true},
 		{name: "HeadObject", request: "HEAD /bucket/key", handle: o.Get, kind: web.Read, versions: true},
@@ -94,7 +96,7 @@ func operations(store metadata.Store, blobStore blobs.Store, resizer objects.Res
 		// Multipart uploads.
 		{name: "CreateMultipartUpload", request: "POST /bucket/key?uploads", handle: o.CreateUpload, obeys: onPut, needs: policy.PutObject},
 		{name: "UploadPart", request: "PUT /bucket/key?uploadId&partNumber", handle: o.PutPart, kind: web.Write, obeys: onPart, needs: policy.PutObject},
-		{name: "UploadPartCopy", request: "PUT /bucket/key?uploadId&partNumber x-amz-copy-source", handle: o.CopyPart, kind: web.Write, obeys: onPart, needs: policy.PutObject},
+		{name: "UploadPartCopy", request: "PUT /bucket/key?uploadId&partNumber x-amz-copy-source", handle: o.CopyPart, kind: web.Write, obeys: slices.Concat(onPart, onCopy), needs: policy.PutObject},
 		{name: "CompleteMultipartUpload", request: "POST /bucket/key?uploadId", handle: o.CompleteUpload, kind: web.Write, obeys: onWrite, needs: policy.PutObject},
 		{name: "AbortMultipartUpload", request: "DELETE /bucket/key?uploadId", handle: o.AbortUpload, needs: policy.AbortMultipartUpload},
 		{name: "ListParts", request: "GET /bucket/key?uploadId", handle: o.ListParts},

@@ -141,11 +141,6 @@ func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Metho
 // since links to objects often have some. But on a bucket, an unknown parameter without a value is
 // taken for a subresource, and refused.
 func (o *route) checkRead(r *s3request.Request) error {
-	for name := range r.HTTP.Header {
-		if strings.HasPrefix(name, "X-Amz-Server-Side-Encryption-Customer-") {
-			return s3request.UnsupportedHeader("X-Amz-Server-Side-Encryption-Customer-Key")
-		}
-	}
 	if strings.EqualFold(r.Header("X-Minio-Extract"), "true") && strings.Contains(r.Key+r.Query.Get("prefix"), ".zip/") {
 		return s3error.New(s3error.NotImplemented, "weedd does not look into ZIP files. Download the whole object.")
 	}

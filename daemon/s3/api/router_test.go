@@ -131,7 +131,6 @@ func TestWhatIsNotSupportedChangesNothing(t *testing.T) {
 
 		"PUT /bucket/k?x-amz-server-side-encryption=AES256":              s3error.NotImplemented,
 		"PUT /bucket/k|X-Amz-Server-Side-Encryption: AES256":             s3error.NotImplemented,
-		"GET /bucket/k|X-Amz-Server-Side-Encryption-Customer-Key: k":     s3error.NotImplemented,
 		"PUT /bucket/k|X-Amz-Object-Lock-Mode: COMPLIANCE":               s3error.InvalidArgument,
 		"PUT /bucket/k?tagging|X-Amz-Object-Lock-Mode: COMPLIANCE":       s3error.NotImplemented,
 		"POST /bucket/k?uploadId=1|X-Amz-Object-Lock-Legal-Hold: ON":     s3error.NotImplemented,

@@ -153,22 +153,25 @@ func (c *Command) inBucket() bool {
 }
 
 // Blobs returns the uploaded blobs that c hands over to the metadata. They become garbage if c is refused.
-func (c *Command) Blobs() []Blob {
+func (c *Command) Blobs() []Blob { return c.content().Blobs }
+
+// content returns the content that c brings, or the zero value.
+func (c *Command) content() *Content {
 	switch {
 	case c.PutObject != nil:
-		return c.PutObject.Content.Blobs
+		return &c.PutObject.Content
 	case c.PutPart != nil:
-		return c.PutPart.Content.Blobs
+		return &c.PutPart.Content
 	case c.RestoreObject != nil:
-		return c.RestoreObject.Content.Blobs
+		return &c.RestoreObject.Content
 	case c.SwapBlobs != nil:
-		return c.SwapBlobs.New.Blobs
+		return &c.SwapBlobs.New
 	case c.Replicate != nil:
-		return c.Replicate.Content.Blobs
+		return &c.Replicate.Content
 	case c.Import != nil:
-		return c.Import.Content.Blobs
+		return &c.Import.Content
 	}
-	return nil
+	return &Content{}
 }
 
 // operations returns the names of the pointers that are set in a command or a query.

@@ -5,6 +5,7 @@ import (
 
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3rules"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/volume"
 )
 
@@ -394,8 +395,9 @@ type Deletion struct {
 type CreateUpload struct {
 	Key       string
 	Meta      Meta
-	Checksum  Checksum  // without Sum
-	Condition Condition // the completion decides it, beside its own
+	Checksum  Checksum          // without Sum
+	Condition Condition         // the completion decides it, beside its own
+	KeyCheck  customerkey.Check // which the stamp of each part must have
 }
 
 // UploadRef names a multipart upload.

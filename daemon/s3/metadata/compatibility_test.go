@@ -32,6 +32,7 @@ var fieldsByUse = map[string]string{
 	"webhooks with --buckets, --exact or --overlap": "PutTarget.WithRules Target.Buckets Target.Exact Target.OverlapUntil Change.Headers",
 	"buckets like MinIO":                            "CreateBucket.LikeMinIO CreateBucket.NamedOriginsOnly DeclareBucket.LikeMinIO UpdateBucket.LikeMinIO UpdateBucket.NamedOriginsOnly",
 	"conditions in CreateMultipartUpload":           "CreateUpload.Condition",
+	"objects with a client's key":                   "Content.Customer Part.Customer Object.KeyCheck CreateUpload.KeyCheck",
 	"imports":                                       "Command.Import CreateBucket.Import Object.SourceID",
 	"the record of an import":                       "Import.Record",
 	"noting a loss":                                 "Command.NoteLoss",

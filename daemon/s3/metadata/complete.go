@@ -29,7 +29,7 @@ func completeUpload(w *writer, a *access, c *CompleteUpload) (Result, error) {
 	o := objectOfParts(objectHead{Modified: w.state.Now, Owner: u.Owner}, u, chosen)
 	o.Meta.Lock = b.Lock.withDefault(o.Meta.Lock, w.state.Now)
 	versions := w.stack(b, key) // of this key
-	err = cmp.Or(a.requireCompletion(key, &u.Meta, writeIf(c.Condition, u.Condition)), a.requireConditionOn(key, c.Condition, versions.latest), checkPartSizes(chosen), checkSize(c.Size, o.Size))
+	err = cmp.Or(a.requireCompletion(key, &u.uploadRow, writeIf(c.Condition, u.Condition)), a.requireConditionOn(key, c.Condition, versions.latest), checkPartSizes(chosen), checkSize(c.Size, o.Size))
 	if err != nil {
 		return Result{}, err
 	}
@@ -106,6 +106,7 @@ func checkPartSizes(parts []Part) error {
 // MD5s, as S3 defines the ETag. The caller sets its checksum.
 func objectOfParts(head objectHead, u *upload, parts []Part) *object {
 	head.PartCount, head.SealedBytes = len(parts), sealedSizeOfParts(parts)
+	head.Customer.Check = u.KeyCheck
 	o := &object{head, objectTail{Meta: u.Meta, Upload: u.id()}}
 	sums := make([]byte, 0, md5.Size*len(parts))
 	for _, part := range parts {

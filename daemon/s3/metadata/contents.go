@@ -18,7 +18,7 @@ func checkContent(w *writer, c Content) error {
 	if size := sizeOf(c.Blobs); size > MaxPutSize {
 		return s3error.New(s3error.EntityTooLarge, "The upload has %d bytes; the limit is %d.", size, int64(MaxPutSize))
 	}
-	return cmp.Or(c.Checksum.checkSum(), w.state.checkSealed(c.Blobs))
+	return cmp.Or(c.Checksum.checkSum(), checkNoChecksum(c.Customer.Check, c.Checksum), w.state.checkSealed(c.Blobs))
 }
 
 // blobSet holds file ids without their cookies, as the rows do.

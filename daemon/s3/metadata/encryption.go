@@ -8,7 +8,7 @@ import (
 	"weedd/daemon/s3/data/seal"
 )
 
-// AES256 is S3's name for encryption with the store's own keys, which is the only kind that weedd has.
+// AES256 is S3's name for encryption with the store's own keys.
 const AES256 = "AES256"
 
 // UseKey turns encryption on, or rotates its key: all later blobs must be sealed with this one. Nothing turns it
@@ -17,7 +17,7 @@ type UseKey struct {
 	ID seal.KeyID
 }
 
-// BucketEncryption is a bucket's setting, as it was put. The zero value is none. It changes nothing, because
+// BucketEncryption is a bucket's setting, as it was put. The zero value is none. Only Blocked has an effect, because
 // the store seals every object.
 type BucketEncryption struct {
 	Algorithm string // AES256, or "" if the rule names none
@@ -27,6 +27,12 @@ type BucketEncryption struct {
 
 // IsZero reports whether the bucket has no such setting.
 func (e BucketEncryption) IsZero() bool { return e == BucketEncryption{} }
+
+// BlocksCustomerKeys reports whether clients may not upload with keys of their own.
+func (e BucketEncryption) BlocksCustomerKeys() bool { return e.Blocked == "SSE-C" }
+
+// OnlyBlocks reports whether the setting promises no encryption. Since CustomerKeyVersion a store without a key takes it.
+func (e BucketEncryption) OnlyBlocks() bool { return e.Algorithm == "" && e.Blocked != "" }
 
 // ErrEncryptionOff returns the refusal of a request for encryption in a store that has no active key.
 func ErrEncryptionOff() error {
@@ -103,13 +109,13 @@ func KeyDemandedBy(err error) (_ seal.KeyID, ok bool) {
 }
 
 // checkEncryption refuses a bucket's setting that would not be true, or that is unknown.
-func (s *state) checkEncryption(e BucketEncryption) error {
+func (w *writer) checkEncryption(e BucketEncryption) error {
 	switch {
 	case e.IsZero():
 		return nil
-	case s.ActiveKey.IsZero():
+	case w.state.ActiveKey.IsZero() && !(e.OnlyBlocks() && w.policyVersion >= CustomerKeyVersion):
 		return ErrEncryptionOff()
-	case e.Algorithm != "" && e.Algorithm != AES256, e.Blocked != "" && e.Blocked != "NONE" && e.Blocked != "SSE-C":
+	case e.Algorithm != "" && e.Algorithm != AES256, e.Blocked != "" && e.Blocked != "NONE" && !e.BlocksCustomerKeys():
 		return s3error.New(s3error.MalformedXML, "SSEAlgorithm must be %s, and EncryptionType must be NONE or SSE-C.", AES256)
 	}
 	return nil

@@ -67,9 +67,7 @@ var laterFeatures = append(laterSettings(), []feature{
 	{"Caller.Manages", 5, func(c *Command) bool { return c.Caller.Manages }},
 	{"Session.Admin", 5, func(c *Command) bool { return c.Caller.Session != nil && c.Caller.Session.Admin }},
 	{"CreateBucket.Import", 5, func(c *Command) bool { return c.CreateBucket != nil && c.CreateBucket.Import != ImportMark{} }},
-	{"Object.SourceID", 5, func(c *Command) bool {
-		return c.RestoreObject != nil && c.RestoreObject.Object.SourceID != "" || c.Replicate != nil && c.Replicate.Object.SourceID != ""
-	}},
+	{"Object.SourceID", 5, func(c *Command) bool { return c.object().SourceID != "" }},
 	{"CreateBucket.LikeMinIO", 6, func(c *Command) bool { return orZero(c.CreateBucket).LikeMinIO }},
 	{"CreateBucket.NamedOriginsOnly", 6, func(c *Command) bool { return orZero(c.CreateBucket).NamedOriginsOnly }},
 	{"DeclareBucket.LikeMinIO", 6, func(c *Command) bool { return orZero(c.DeclareBucket).LikeMinIO }},
@@ -78,6 +76,10 @@ var laterFeatures = append(laterSettings(), []feature{
 	{"Key.Groups", SharedVersion, hasKey(func(k *Key) bool { return len(k.Groups) > 0 })},
 	{"Key.Terms", SharedVersion, hasKey(func(k *Key) bool { return !k.Terms.IsZero() })},
 	{"AccessKey.Terms", SharedVersion, hasTerms},
+	{"Content.Customer", CustomerKeyVersion, func(c *Command) bool { return !c.content().Customer.IsZero() }},
+	{"Part.Customer", CustomerKeyVersion, hasCustomerPart},
+	{"Object.KeyCheck", CustomerKeyVersion, func(c *Command) bool { return c.object().NeedsCustomerKey() }},
+	{"CreateUpload.KeyCheck", CustomerKeyVersion, func(c *Command) bool { return c.CreateUpload != nil && !c.CreateUpload.KeyCheck.IsZero() }},
 	{"Import.Record", 6, func(c *Command) bool {
 		return c.Import != nil && (c.Import.Record != "" || c.Import.Step == SaveImportRecord)
 	}},

@@ -151,7 +151,7 @@ func importUpload(w *writer, a *access, c *Import) (Result, error) {
 	if err := b.Quota.check(b.name, b.Usage, Usage{Uploads: 1, Bytes: c.Object.Size}); err != nil {
 		return Result{}, err
 	}
-	return w.openUpload(b, c.Object.Key, uploadRow{Started: w.state.Now, Meta: Meta{User: c.Object.offerMark()}}), nil
+	return w.openUpload(b, c.Object.Key, uploadRow{Started: w.state.Now, Meta: Meta{User: c.Object.offerMark()}, KeyCheck: c.Object.KeyCheck}), nil
 }
 
 func importPart(w *writer, a *access, c *Import) error {

@@ -29,14 +29,8 @@ func (c *Command) newKey() string {
 		return c.PutObject.Key
 	case c.CreateUpload != nil:
 		return c.CreateUpload.Key
-	case c.RestoreObject != nil:
-		return c.RestoreObject.Object.Key
-	case c.Replicate != nil:
-		return c.Replicate.Object.Key
-	case c.Import != nil:
-		return c.Import.Object.Key
 	}
-	return ""
+	return c.object().Key
 }
 
 // checkReachable refuses a key that no client could name in b.

@@ -9,6 +9,7 @@ import (
 
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3rules"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/data/seal"
 	"weedd/volume"
 )
@@ -148,6 +149,7 @@ type Content struct {
 	Blobs    []Blob // none if it is empty
 	MD5      [16]byte
 	Checksum Checksum
+	Customer customerkey.Stamp // zero unless the blobs have the cipher text of a client's key
 }
 
 // Part is a content that has a place in an object, or in an open upload.
@@ -158,7 +160,8 @@ type Part struct {
 	MD5      [16]byte
 	Checksum Checksum
 	Modified time.Time
-	Sealed   bool // it has blobs, and they are sealed
+	Sealed   bool              // it has blobs, and they are sealed
+	Customer customerkey.Stamp // as in Content
 }
 
 // Object is an object without its bytes. Listings leave out Parts, and Meta unless they ask for it.
@@ -183,6 +186,8 @@ type Object struct {
 	Sealed bool // it has blobs, and all of them are sealed
 
 	SourceID string // its version id in the source, while its bucket is being imported; backups lack it
+
+	KeyCheck customerkey.Check // zero unless it is encrypted with a key of its client
 }
 
 // Upload is a multipart upload that is neither completed nor aborted.
@@ -192,6 +197,7 @@ type Upload struct {
 	Started  time.Time
 	Owner    string
 	Meta     Meta
-	Checksum Checksum     // without Sum
-	Aborts   *s3rules.Due // if a lifecycle rule will abort it; only of ListParts
+	Checksum Checksum          // without Sum
+	Aborts   *s3rules.Due      // if a lifecycle rule will abort it; only of ListParts
+	KeyCheck customerkey.Check // as in Object
 }

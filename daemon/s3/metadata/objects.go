@@ -35,6 +35,7 @@ func objectOf(w *writer, b *bucket, key string, head objectHead, c Content) *obj
 		owner.Version = head.Rank
 	}
 	head.Size, head.SealedBytes, head.MD5 = sizeOf(c.Blobs), sealedSizeOf(c.Blobs), c.MD5
+	head.Customer = c.Customer
 	o := &object{head, objectTail{Content: w.addContent(owner, c.Blobs)}}
 	if len(c.Blobs) <= maxInlineBlobs { // with this copy, a download need not read the row of the content
 		o.Blobs = c.Blobs

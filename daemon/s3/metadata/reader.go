@@ -183,7 +183,7 @@ func (o *object) isMultipart() bool { return o.Upload != 0 }
 
 // onlyPart returns the content of an object that was not uploaded in parts.
 func (o *object) onlyPart() Part {
-	return Part{Content: o.Content, Size: o.Size, MD5: o.MD5, Checksum: o.Checksum, Modified: o.Modified, Sealed: o.isSealed()}
+	return Part{Content: o.Content, Size: o.Size, MD5: o.MD5, Checksum: o.Checksum, Modified: o.Modified, Sealed: o.isSealed(), Customer: o.Customer}
 }
 
 // objectAt returns the version that is stored under a row's key, or nil if there is no such row.

@@ -185,7 +185,7 @@ func offerVersion(w *writer, a *access, o *Object, u *upload, crowded bool) (Res
 	case crowded:
 		return Result{}, s3error.New(s3error.InvalidRequest, "The key has %d open uploads at the replica. Abort them there.", MaxPage)
 	}
-	return w.openUpload(a.bucket, o.Key, uploadRow{Started: w.state.Now, Owner: a.Who.Name, Meta: Meta{User: o.offerMark()}}), nil
+	return w.openUpload(a.bucket, o.Key, uploadRow{Started: w.state.Now, Owner: a.Who.Name, Meta: Meta{User: o.offerMark()}, KeyCheck: o.KeyCheck}), nil
 }
 
 // offerMark is the metadata by which the upload of a version is known.

@@ -16,7 +16,7 @@ func restoreObject(w *writer, b *bucket, c *RestoreObject) (Result, error) {
 // restoreInto is restoreObject, given the versions of the key.
 func restoreInto(s *stack, c *RestoreObject) (Result, error) {
 	w, b, want := s.w, s.bucket, &c.Object
-	err := cmp.Or(CheckKey(want.Key), CheckMeta(want.Meta), want.Meta.Lock.checkIn(b), want.Checksum.checkSum(),
+	err := cmp.Or(CheckKey(want.Key), CheckMeta(want.Meta), want.Meta.Lock.checkIn(b), want.Checksum.checkSum(), checkNoChecksum(want.KeyCheck, want.Checksum),
 		checkName("ETag", want.ETag), checkName("owner", want.Owner), checkContent(w, c.Content))
 	if err != nil {
 		return Result{}, err
@@ -93,14 +93,14 @@ func restoredPlace(s *stack, c *RestoreObject) (head objectHead, replaced *objec
 	return head, replaced, c.Condition.check(want.Key, replaced)
 }
 
-// restoredUpload checks that the bytes of a restored version have the size that the backup states. It
+// restoredUpload checks that the bytes of a restored version have the size and the client's key that the backup states. It
 // returns the upload that holds them, or nil if they are in the command's own content.
 func restoredUpload(r *reader, b *bucket, c *RestoreObject) (*upload, error) {
 	if c.Object.DeleteMarker && (c.Upload != "" || len(c.Content.Blobs) > 0) {
 		return nil, s3error.New(s3error.InvalidRequest, "A delete marker has no bytes.")
 	}
 	if c.Upload == "" {
-		return nil, checkSize(&c.Object.Size, sizeOf(c.Content.Blobs))
+		return nil, cmp.Or(checkSize(&c.Object.Size, sizeOf(c.Content.Blobs)), checkCustomerKey(c.Content.Customer.Check, c.Object.KeyCheck))
 	}
 	u, err := findUpload(r, b, UploadRef{Key: c.Object.Key, ID: c.Upload})
 	if err != nil {
@@ -109,5 +109,5 @@ func restoredUpload(r *reader, b *bucket, c *RestoreObject) (*upload, error) {
 	if u.Parts == 0 || len(c.Content.Blobs) > 0 {
 		return nil, s3error.New(s3error.InvalidRequest, "An object that is restored from an upload needs parts, and no content of its own.")
 	}
-	return u, checkSize(&c.Object.Size, u.Bytes)
+	return u, cmp.Or(checkSize(&c.Object.Size, u.Bytes), checkCustomerKey(u.KeyCheck, c.Object.KeyCheck))
 }

@@ -65,7 +65,14 @@ func (c *Command) NeededPolicyVersion() (needed uint8) {
 	for version := uint8(basePolicyVersion); verdict(version) != verdict(policy.Newest); version++ {
 		needed = version + 1
 	}
+	if c.onlyBlocksCustomerKeys() { // such a setting acts like a policy, and older masters may refuse it
+		return max(needed, CustomerKeyVersion)
+	}
 	return needed
+}
+
+func (c *Command) onlyBlocksCustomerKeys() bool {
+	return c.UpdateBucket != nil && orZero(c.UpdateBucket.Encryption).OnlyBlocks() || c.Import != nil && orZero(c.Import.Settings.Encryption).OnlyBlocks()
 }
 
 // checkPolicies returns the error with which a master of that protocol version refuses the policies in c.

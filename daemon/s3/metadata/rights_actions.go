@@ -7,6 +7,7 @@ import (
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/data/customerkey"
 )
 
 // This file says which actions each command and each query needs. Package rights decides them.
@@ -16,9 +17,11 @@ import (
 func (a *access) authorizeCommand(c *Command) error {
 	switch {
 	case c.PutObject != nil:
-		return cmp.Or(a.requireWrite(c.PutObject.Key, &c.PutObject.Meta, writeIf(c.PutObject.Condition)), a.requireCondition(c.PutObject.Key, c.PutObject.Condition))
+		put := c.PutObject
+		return cmp.Or(a.requireWrite(put.Key, &put.Meta, put.Content.Customer.Check, writeIf(put.Condition)), a.requireCondition(put.Key, put.Condition))
 	case c.CreateUpload != nil:
-		return cmp.Or(a.requireWrite(c.CreateUpload.Key, &c.CreateUpload.Meta, policy.WritesNothing), a.requireCondition(c.CreateUpload.Key, c.CreateUpload.Condition))
+		create := c.CreateUpload
+		return cmp.Or(a.requireWrite(create.Key, &create.Meta, create.KeyCheck, policy.WritesNothing), a.requireCondition(create.Key, create.Condition))
 	case c.PutPart != nil: // its ACL and its tags were checked when the upload began
 		return a.Require(rights.Attempt{Action: policy.PutObject, Key: c.PutPart.Upload.Key, Incomplete: true})
 	case c.CompleteUpload != nil: // requireCompletion decides again, with the upload
@@ -60,9 +63,9 @@ func requireCreation(who rights.Principal, name string, c *CreateBucket, entitle
 
 // requireWrite checks the write of a new object. As at Amazon, each setting that it brings needs
 // the action that would set it later.
-func (a *access) requireWrite(key string, meta *Meta, write policy.Write) error {
+func (a *access) requireWrite(key string, meta *Meta, customer customerkey.Check, write policy.Write) error {
 	days := a.daysOf(meta.Lock.Retention)
-	try := rights.Attempt{Key: key, Tags: meta.Tags, ACL: meta.ACL, Creates: true, Write: write, RetentionDays: days}
+	try := rights.Attempt{Key: key, Tags: meta.Tags, ACL: meta.ACL, Creates: true, Write: write, RetentionDays: days, CustomerKey: !customer.IsZero()}
 	return cmp.Or(
 		a.requireIf(true, policy.PutObject, try),
 		a.requireIf(meta.ACL != rights.Private, policy.PutObjectACL, try),
@@ -90,11 +93,12 @@ func (a *access) daysOf(r Retention) int64 {
 	return max((r.Until.Unix()-a.now.Unix()+day-1)/day, 1)
 }
 
-// requireCompletion checks the completion of an upload that began with this metadata. So a public
+// requireCompletion checks the completion of an upload as it began. So a public
 // access block or a denial that was set during the upload applies. The attempt is incomplete, because
 // an upload does not remember which of the private ACLs it named.
-func (a *access) requireCompletion(key string, meta *Meta, write policy.Write) error {
-	return a.Require(rights.Attempt{Action: policy.PutObject, Key: key, Tags: meta.Tags, ACL: meta.ACL, Incomplete: true, TagsKnown: !a.Who.Unrevised, Write: write})
+func (a *access) requireCompletion(key string, u *uploadRow, write policy.Write) error {
+	return a.Require(rights.Attempt{Action: policy.PutObject, Key: key, Tags: u.Meta.Tags, ACL: u.Meta.ACL, CustomerKey: !u.KeyCheck.IsZero(),
+		Incomplete: true, TagsKnown: !a.Who.Unrevised, CustomerKeyKnown: true, Write: write})
 }
 
 // requireCondition checks that the caller may use a condition on an ETag. Such a condition tests a
@@ -154,7 +158,7 @@ func (a *access) requireUpdate(c *UpdateObject, meta *Meta) error {
 	try := rights.Attempt{Key: c.Key, OnVersion: c.Version != "", Stored: meta.stored(), Tags: orZero(c.Tags), ACL: orZero(c.ACL), RetentionDays: a.daysOf(orZero(c.Retention))}
 	if c.Meta != nil {
 		// A copy onto itself needs GetObject too. Else whoever may write could publish a private object.
-		if err := cmp.Or(a.conceal(c.Key, a.requireIf(true, policy.GetObject, try)), a.requireWrite(c.Key, c.Meta, writeIf(c.Condition))); err != nil {
+		if err := cmp.Or(a.conceal(c.Key, a.requireIf(true, policy.GetObject, try)), a.requireWrite(c.Key, c.Meta, customerkey.Check{}, writeIf(c.Condition))); err != nil {
 			return err
 		}
 	}
@@ -274,12 +278,14 @@ func (a *access) conceal(key string, refusal error) error {
 type Precheck struct {
 	Action policy.Action // "" asks only for the bucket. It includes its variant for versions.
 	Key    string        // "" if it is not known yet
+
+	LacksCustomerKey bool // the write is known to bring no usable key of its client
 }
 
 // precheck refuses an action only if it is certain to be refused, whatever the rest of the request is.
 // In a bucket with versioning, the action's variant for versions is enough.
 func (a *access) precheck(p Precheck) error {
-	try := rights.Attempt{Action: p.Action, Key: p.Key, Incomplete: true}
+	try := rights.Attempt{Action: p.Action, Key: p.Key, Incomplete: true, CustomerKeyKnown: p.LacksCustomerKey}
 	if p.Action == "" || a.Allows(p.Action, try) || a.bucket.Versioning != Unversioned && a.Allows(p.Action.OnVersion(), try) {
 		return nil
 	}

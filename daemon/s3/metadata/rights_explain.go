@@ -32,6 +32,7 @@ type Explain struct {
 	Now           time.Time // for its end
 	IfAbsent      bool      // the request has If-None-Match: *
 	RetentionDays int64
+	CustomerKey   bool
 }
 
 // explain decides the request that q describes as a real one would be decided, and gives the reason in words.
@@ -70,7 +71,7 @@ func explain(r *reader, b *bucket, q *Explain) (Answer, error) {
 	case policy.ListAllMyBuckets:
 		a = *rights.NewAccessOutside(who, "", who.HasKey())
 	}
-	try := rights.Attempt{Action: q.Action, Key: q.Key, OnVersion: q.Version != "", Tags: q.Tags, Write: policy.Writes, RetentionDays: q.RetentionDays}
+	try := rights.Attempt{Action: q.Action, Key: q.Key, OnVersion: q.Version != "", Tags: q.Tags, Write: policy.Writes, RetentionDays: q.RetentionDays, CustomerKey: q.CustomerKey}
 	if q.IfAbsent {
 		try.Write = policy.WritesIfAbsent
 	}

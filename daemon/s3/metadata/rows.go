@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/data/seal"
 	"weedd/volume"
 )
@@ -159,6 +160,8 @@ type objectHead struct {
 	SealedBytes int64 // how much of Size lies in sealed blobs
 
 	SourceID string // see Object
+
+	Customer customerkey.Stamp // of its content; for an object in parts only its check
 }
 
 // objectTail is the rest of an object's row. Exactly one of Content and Upload is set, except
@@ -185,7 +188,9 @@ type uploadRow struct {
 	Parts    int
 	Bytes    int64
 
-	Condition Condition // of CreateUpload
+	// These are those of CreateUpload.
+	Condition Condition
+	KeyCheck  customerkey.Check
 }
 
 // contentOwner says for whom a content was stored. It stays when the content becomes garbage.
@@ -229,7 +234,7 @@ func (h *objectHead) etag() string {
 func (h *objectHead) listed(b *bucket, key string) Object {
 	o := Object{Key: key, Size: h.Size, Checksum: h.Checksum, Modified: h.Modified, Owner: h.Owner, PartCount: h.PartCount, DeleteMarker: h.Marker, Replaced: h.Replaced}
 	if !h.Marker {
-		o.ETag, o.Sealed = h.etag(), h.isSealed()
+		o.ETag, o.Sealed, o.KeyCheck = h.etag(), h.isSealed(), h.Customer.Check
 	}
 	if b.Import.IsOpen() { // later it might reach a replica of an older release, which could not read it
 		o.SourceID = h.SourceID

@@ -166,7 +166,7 @@ var bucketSettings = []setting{
 		store: func(u *update) { setLifecycle(u.w, u.b, *u.Lifecycle) },
 		load:  func(r *reader, b *bucket, to *Bucket) { to.Lifecycle = lifecycleRules(r, b) }},
 	{name: "Encryption", since: 4, put: policy.PutEncryptionConfiguration,
-		check: func(u *update) error { return u.w.state.checkEncryption(*u.Encryption) },
+		check: func(u *update) error { return u.w.checkEncryption(*u.Encryption) },
 		store: func(u *update) { u.b.Encryption = *u.Encryption }},
 	{name: "Website", since: 4, put: policy.PutBucketWebsite, delete: policy.DeleteBucketWebsite, forBrowsers: true,
 		check: func(u *update) error { return u.Website.checkUnlessZero() },

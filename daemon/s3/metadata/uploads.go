@@ -15,7 +15,7 @@ type upload struct {
 func (u *upload) id() uploadID { return uploadID(lastID(u.row)) }
 
 func (u *upload) public() Upload {
-	return Upload{Key: keyOfUpload(u.row), ID: u.id().String(), Started: u.Started, Owner: u.Owner, Meta: u.Meta, Checksum: u.Checksum}
+	return Upload{Key: keyOfUpload(u.row), ID: u.id().String(), Started: u.Started, Owner: u.Owner, Meta: u.Meta, Checksum: u.Checksum, KeyCheck: u.KeyCheck}
 }
 
 func findUpload(r *reader, b *bucket, ref UploadRef) (*upload, error) {
@@ -33,8 +33,11 @@ func createUpload(w *writer, a *access, c *CreateUpload) (Result, error) {
 	if err := cmp.Or(CheckKey(c.Key), CheckMeta(c.Meta), c.Meta.Lock.checkNew(a.bucket, w.state.Now), c.Checksum.checkKind(), checkGrowth(a, Usage{Uploads: 1})); err != nil {
 		return Result{}, err
 	}
+	if err := checkNoChecksum(c.KeyCheck, c.Checksum); err != nil {
+		return Result{}, err
+	}
 	kind := Checksum{Algorithm: c.Checksum.Algorithm, Composite: c.Checksum.Composite && c.Checksum.Algorithm != ""}
-	return w.openUpload(a.bucket, c.Key, uploadRow{Started: w.state.Now, Owner: a.ownerOfNew(), Meta: c.Meta, Checksum: kind, Condition: c.Condition}), nil
+	return w.openUpload(a.bucket, c.Key, uploadRow{Started: w.state.Now, Owner: a.ownerOfNew(), Meta: c.Meta, Checksum: kind, Condition: c.Condition, KeyCheck: c.KeyCheck}), nil
 }
 
 func (w *writer) openUpload(b *bucket, key string, row uploadRow) Result {
@@ -54,7 +57,7 @@ func putPart(w *writer, a *access, c *PutPart) error {
 	if err != nil {
 		return err
 	}
-	if err := checkContent(w, c.Content); err != nil {
+	if err := cmp.Or(checkContent(w, c.Content), checkCustomerKey(c.Content.Customer.Check, u.KeyCheck)); err != nil {
 		return err
 	}
 	if want := u.Checksum.Algorithm; want != "" && c.Content.Checksum.Algorithm != want {
@@ -72,7 +75,8 @@ func putPart(w *writer, a *access, c *PutPart) error {
 	}
 	id := w.addContent(contentOwner{Bucket: b.name, Key: c.Upload.Key, Upload: u.id(), Part: c.Number}, c.Content.Blobs)
 	sealed := sealedSizeOf(c.Content.Blobs) > 0
-	put(w, key, Part{Number: c.Number, Content: id, Size: size, MD5: c.Content.MD5, Checksum: c.Content.Checksum, Modified: w.state.Now, Sealed: sealed})
+	put(w, key, Part{Number: c.Number, Content: id, Size: size, MD5: c.Content.MD5, Checksum: c.Content.Checksum, Modified: w.state.Now,
+		Sealed: sealed, Customer: c.Content.Customer})
 	u.Bytes += size - old.Size
 	put(w, u.row, u.uploadRow)
 	w.addUsage(b, Usage{Bytes: size - old.Size})

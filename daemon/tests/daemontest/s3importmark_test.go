@@ -75,7 +75,7 @@ func (b markedBucket) add(key string) metadata.Object {
 	o := metadata.Object{Key: key, Size: int64(len(key)), ETag: "of-the-source", Modified: at, Version: metadata.VersionIDAt(at, 1)}
 	o.Meta.Lock.LegalHold = new(true)
 	b.want("", func() error {
-		return errorOf(b.Write(b.h.t.Context(), admincall.ImportedVersion{Object: o}, &sum, strings.NewReader(key)))
+		return errorOf(b.Write(b.h.t.Context(), admincall.ImportedVersion{Object: o}, metadata.Content{MD5: sum}, strings.NewReader(key)))
 	})
 	return o
 }

@@ -29,26 +29,31 @@ type twoSites struct {
 }
 
 func inTwoSites(t *testing.T, kind metadata.TargetKind, test func(*twoSites)) {
-	runParallel(t, func(t *testing.T) {
-		s := &twoSites{t: t, here: newS3BackupHost(t, 1)}
-		s.here.c.Expect(warnings.TargetAway...)
-		s.far = &s3BackupHost{backupHost: newBackupHost(t, s.here.c.Neighbor().Neighbor().Start(1, s3BackupSettings))}
-		s.far.key = s.far.c.AddS3Key("app")
-		s.far.s3("PUT", "/photos", "")
-		s.key = s.far.key
-		if kind == metadata.Replica {
-			s.key = s.far.c.AddS3Key("source")
-			s.here.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
-			s.at(s.far, 0, "weedd s3 replica accept photos --key source")
-		}
-		for _, key := range []string{"a", "b", "c"} {
-			s.here.s3("PUT", "/photos/"+key, "the first "+key)
-		}
-		said := s.at(s.here, 0, fmt.Sprintf("weedd s3 target add far --bucket photos --%s http://%s:9000/photos", kind, s.far.c.Address(0)))
-		s.settle()
-		s.follow(s.here, 0, said, "target list", "far: compared at")
-		test(s)
-	})
+	runParallel(t, func(t *testing.T) { test(newTwoSites(t, kind, 0)) })
+}
+
+// newTwoSites starts the far site with a protocol version; 0 is this build's.
+func newTwoSites(t *testing.T, kind metadata.TargetKind, protocol uint8) *twoSites {
+	s := &twoSites{t: t, here: newS3BackupHost(t, 1)}
+	s.here.c.Expect(warnings.TargetAway...)
+	far := s.here.c.Neighbor().Neighbor()
+	far.Protocol = protocol
+	s.far = &s3BackupHost{backupHost: newBackupHost(t, far.Start(1, s3BackupSettings))}
+	s.far.key = s.far.c.AddS3Key("app")
+	s.far.s3("PUT", "/photos", "")
+	s.key = s.far.key
+	if kind == metadata.Replica {
+		s.key = s.far.c.AddS3Key("source")
+		s.here.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
+		s.at(s.far, 0, "weedd s3 replica accept photos --key source")
+	}
+	for _, key := range []string{"a", "b", "c"} {
+		s.here.s3("PUT", "/photos/"+key, "the first "+key)
+	}
+	said := s.at(s.here, 0, fmt.Sprintf("weedd s3 target add far --bucket photos --%s http://%s:9000/photos", kind, s.far.c.Address(0)))
+	s.settle()
+	s.follow(s.here, 0, said, "target list", "far: compared at")
+	return s
 }
 
 // at runs a command at a site, and returns all that it prints.

@@ -37,6 +37,7 @@ const (
 	retentionDays
 	ifNoneMatch
 	creation
+	customerAlgorithm
 )
 
 // factNames has the condition keys. The name of a tag follows its key after a slash.
@@ -47,6 +48,7 @@ var factNames = []string{
 	referer: "aws:Referer", encryption: "s3:x-amz-server-side-encryption",
 	userID: "aws:userid", userName: "aws:username", retentionDays: "s3:object-lock-remaining-retention-days",
 	ifNoneMatch: "s3:if-none-match", creation: "s3:ObjectCreationOperation",
+	customerAlgorithm: "s3:x-amz-server-side-encryption-customer-algorithm",
 }
 
 // appliesTo reports whether a request for the action a can have a value for the condition key f.
@@ -56,7 +58,7 @@ func (f fact) appliesTo(a Action) bool {
 		return a.Class() == ListsBucket && a != GetBucketLocation
 	case cannedACL:
 		return a.SetsACL()
-	case encryption, ifNoneMatch, creation:
+	case encryption, customerAlgorithm, ifNoneMatch, creation:
 		return a == PutObject
 	case retentionDays:
 		return a == PutObject || a == PutObjectRetention
@@ -129,6 +131,8 @@ func (c Condition) values(r *Request) []string {
 		return unlessEmpty(r.ACL)
 	case c.Fact == encryption:
 		return unlessEmpty(r.Encryption)
+	case c.Fact == customerAlgorithm && r.CustomerKey:
+		return []string{"AES256"}
 	case c.Fact == userID, c.Fact == userName:
 		return unlessEmpty(r.Principal)
 	case c.Fact == retentionDays && r.RetentionDays != 0:
@@ -207,7 +211,7 @@ func (r *Request) mayYetHave(f fact) bool {
 	case f == ifNoneMatch, f == creation:
 		return r.Write == WritesNothing
 	}
-	return r.Incomplete && (f == cannedACL || f == encryption || f == retentionDays || f.isTag() && !r.TagsKnown)
+	return r.Incomplete && (f == cannedACL || f == encryption || f == customerAlgorithm && !r.CustomerKeyKnown || f == retentionDays || f.isTag() && !r.TagsKnown)
 }
 
 // passes compares the value of a request with a value of the policy, which Parse has checked.

@@ -51,6 +51,7 @@ type Request struct {
 	ACL     string   // the canned ACL that the request brings
 
 	Encryption    string // the kind that the request asks for
+	CustomerKey   bool   // the request encrypts with a key of its client
 	RetentionDays int64  // until the retention that the request sets ends, rounded up; 0 for none
 	Write         Write
 
@@ -58,8 +59,9 @@ type Request struct {
 
 	// Incomplete says that an empty key, an empty ACL or encryption, and missing tags are merely not
 	// known. The request then gets the best answer that any values could give.
-	Incomplete bool
-	TagsKnown  bool // although it is Incomplete
+	Incomplete       bool
+	TagsKnown        bool // although it is Incomplete
+	CustomerKeyKnown bool // likewise
 
 	// AnyStoredTags makes each condition on the object's tags count against the caller. What is allowed then is
 	// allowed with all tags.

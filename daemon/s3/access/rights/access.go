@@ -48,20 +48,22 @@ type Bucket struct {
 
 // Attempt is one action that a caller wants to do, with what its decision may depend on.
 type Attempt struct {
-	Action     policy.Action
-	Key        string         // of the object; "" for the bucket
-	OnVersion  bool           // the request names a version
-	Stored     Object         // that is read or changed
-	Tags       []s3rules.Pair // that the request brings
-	ACL        ACL            // that the request sets
-	Lists      bool           // the request has the parameters in Listing
-	Listing    policy.Listing
-	Creates    bool // the action is part of writing a new object
-	Incomplete bool // what is empty here is not known; see policy.Request
-	TagsKnown  bool // although it is incomplete
+	Action           policy.Action
+	Key              string         // of the object; "" for the bucket
+	OnVersion        bool           // the request names a version
+	Stored           Object         // that is read or changed
+	Tags             []s3rules.Pair // that the request brings
+	ACL              ACL            // that the request sets
+	Lists            bool           // the request has the parameters in Listing
+	Listing          policy.Listing
+	Creates          bool // the action is part of writing a new object
+	Incomplete       bool // what is empty here is not known; see policy.Request
+	TagsKnown        bool // although it is incomplete
+	CustomerKeyKnown bool // likewise
 
 	Write         policy.Write
 	RetentionDays int64 // see policy.Request
+	CustomerKey   bool  // likewise
 
 	AnyStoredTags, AnyListing bool // see policy.Request
 }

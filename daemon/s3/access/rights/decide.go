@@ -185,6 +185,7 @@ func (a *Access) evaluate(p *policy.Policy, memo policy.Memo, try Attempt) int {
 		Address: a.Who.Address, TLS: a.Who.TLS, Referer: a.Who.Referer, Encryption: a.Who.Encryption, ACL: a.cannedACL(try),
 		Incomplete: try.Incomplete, TagsKnown: try.TagsKnown, AnyStoredTags: try.AnyStoredTags, AnyListing: try.AnyListing, ExactTagNames: a.Who.Unrevised,
 		StoredTags: tagMap(try.Stored.Tags), NewTags: tagMap(try.Tags), Write: try.Write, RetentionDays: try.RetentionDays,
+		CustomerKey: try.CustomerKey, CustomerKeyKnown: try.CustomerKeyKnown,
 	}
 	if !try.Stored.Exists { // a memo serves many keys, so it must not depend on the tags of one
 		r.Memo = memo

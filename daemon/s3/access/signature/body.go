@@ -1,6 +1,7 @@
 package signature
 
 import (
+	"crypto/cipher"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -110,8 +111,12 @@ func (c *Claim) decodeChunks(b *Body, payload string) (*Body, error) {
 // Size returns the length of the payload. It is -1 until io.EOF if the client has not told it.
 func (b *Body) Size() int64 { return b.size }
 
-// MD5 returns the MD5 of the payload, after io.EOF.
-func (b *Body) MD5() []byte { return b.digests.md5.Sum(nil) }
+// Encrypt makes Read give the payload encrypted. The client's sums are still compared with the plain bytes. It must be
+// called before the first read. A nil stream changes nothing.
+func (b *Body) Encrypt(stream cipher.Stream) { b.digests.encryptWith(stream) }
+
+// MD5 returns the MD5 of what Read has given, after io.EOF.
+func (b *Body) MD5() []byte { return b.digests.md5Hash.Sum(nil) }
 
 // Checksum returns the algorithm that applies, or "" for none, and after io.EOF the payload's sum.
 func (b *Body) Checksum() (checksum.Algorithm, []byte) {

@@ -2,6 +2,7 @@ package signature
 
 import (
 	"bytes"
+	"crypto/cipher"
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/hex"
@@ -29,7 +30,8 @@ func (d digest) differs() bool { return d.want != nil && !bytes.Equal(d.Sum(nil)
 // digests compares a payload with all the sums that a request gives for it.
 type digests struct {
 	md5, payload, checksum digest
-	md5Hash                *md5lanes.Hash // md5.Hash, with its methods for lanes
+	md5Hash                *md5lanes.Hash // of the bytes that are passed on. Without a cipher it is md5.Hash.
+	cipher                 cipher.Stream  // may be nil
 	algorithm              checksum.Algorithm
 	inTrailer              bool // the client's checksum follows the payload
 }
@@ -53,6 +55,17 @@ func newDigests(header http.Header, options BodyOptions) (*digests, error) {
 	}
 	d.checksum.Hash = d.algorithm.New()
 	return d, nil
+}
+
+// encryptWith has the bytes encrypted before they are passed on. The MD5 of the plain ones is computed only if it is compared.
+func (d *digests) encryptWith(stream cipher.Stream) {
+	if stream == nil {
+		return
+	}
+	d.cipher, d.md5.Hash = stream, nil
+	if d.md5.want != nil {
+		d.md5.Hash = md5.New()
+	}
 }
 
 // hasPlaceholder reports whether a signed URL has a checksum that must be ignored. Amazon's SDK for
@@ -145,8 +158,8 @@ const (
 func (d *digests) read(source io.Reader, p []byte) (n int, err error) {
 	if len(p) < 2*hashStep {
 		n, err = source.Read(p)
-		d.md5.Write(p[:n])
-		d.writeAllButMD5(p[:n])
+		d.prepare(p[:n])
+		d.md5Hash.Write(p[:n])
 		return n, err
 	}
 	began := time.Now()
@@ -157,7 +170,7 @@ func (d *digests) read(source io.Reader, p []byte) (n int, err error) {
 	}
 	n, err = d.readInSteps(source, p, func([]byte) {})
 	d.md5Hash.SetFast(time.Since(began) < slowRead)
-	d.md5.Write(p[:n])
+	d.md5Hash.Write(p[:n])
 	return n, err
 }
 
@@ -167,7 +180,7 @@ func (d *digests) readWhileHashing(source io.Reader, p []byte) (n int, err error
 	var hashing sync.WaitGroup
 	hashing.Go(func() {
 		for step := range arrived {
-			d.md5.Write(step)
+			d.md5Hash.Write(step)
 		}
 	})
 	defer hashing.Wait()
@@ -175,13 +188,13 @@ func (d *digests) readWhileHashing(source io.Reader, p []byte) (n int, err error
 	return d.readInSteps(source, p, func(step []byte) { arrived <- step })
 }
 
-// readInSteps fills p. It passes each step to onStep, and to all hashes but the MD5.
+// readInSteps fills p. It prepares each step, and passes it to onStep.
 func (d *digests) readInSteps(source io.Reader, p []byte, onStep func([]byte)) (n int, err error) {
 	for n < len(p) && err == nil {
 		var step []byte
 		step, err = fill(source, p[n:min(n+hashStep, len(p))])
+		d.prepare(step)
 		onStep(step)
-		d.writeAllButMD5(step)
 		n += len(step)
 	}
 	return n, err
@@ -199,12 +212,20 @@ func fill(source io.Reader, p []byte) (_ []byte, err error) {
 	return p[:n], err
 }
 
-func (d *digests) writeAllButMD5(p []byte) {
+// prepare adds plain bytes to all hashes but md5Hash, and encrypts them if there is a cipher.
+func (d *digests) prepare(p []byte) {
 	for _, h := range [...]hash.Hash{d.payload.Hash, d.checksum.Hash} {
 		if h != nil {
 			h.Write(p)
 		}
 	}
+	if d.cipher == nil {
+		return
+	}
+	if d.md5.Hash != nil {
+		d.md5.Write(p)
+	}
+	d.cipher.XORKeyStream(p, p)
 }
 
 func (d *digests) verify() error {

@@ -3,10 +3,12 @@ package signature
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
 	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/data/customerkey"
 )
 
 // mismatch returns the error for a wrong signature.
@@ -16,17 +18,19 @@ func (c *Claim) mismatch() error {
 		advice = "If the secret key is right, a proxy has probably " + change + "."
 	}
 	err := s3error.New(s3error.SignatureDoesNotMatch, "The signature does not match the one that the server computed. %s", advice).
-		With("AWSAccessKeyId", c.AccessKey).With("StringToSign", c.withoutToken(c.texts[0])).With("SignatureProvided", c.signature)
+		With("AWSAccessKeyId", c.AccessKey).With("StringToSign", c.withoutSecrets(c.texts[0])).With("SignatureProvided", c.signature)
 	if c.canonical != "" {
-		return err.With("CanonicalRequest", c.withoutToken(c.canonical))
+		return err.With("CanonicalRequest", c.withoutSecrets(c.canonical))
 	}
 	return err
 }
 
-// withoutToken hides the token of a session in a text that was signed. Clients log errors.
-func (c *Claim) withoutToken(text string) string {
-	if token := c.SessionToken(); token != "" {
-		return strings.ReplaceAll(text, token, "(hidden)")
+// withoutSecrets hides the token of a session and the client's encryption keys in a text that was signed. Clients log errors.
+func (c *Claim) withoutSecrets(text string) string {
+	for _, secret := range []string{c.SessionToken(), c.Header.Get(customerkey.OfObject.Key), c.Header.Get(customerkey.OfSource.Key)} {
+		if secret != "" {
+			text = strings.NewReplacer(secret, "(hidden)", url.QueryEscape(secret), "(hidden)").Replace(text)
+		}
 	}
 	return text
 }

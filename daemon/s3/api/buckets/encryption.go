@@ -51,12 +51,15 @@ func readEncryption(r *s3request.Request, b *metadata.Bucket) (change metadata.U
 	e := metadata.BucketEncryption{Algorithm: rule.Algorithm, BucketKey: rule.BucketKeyEnabled, Blocked: strings.Join(rule.Blocked, ",")}
 	switch {
 	case strings.HasPrefix(rule.Algorithm, "aws:"):
-		return change, s3request.ErrForeignKey(rule.Algorithm)
+		if err := s3request.CheckKMS(b, rule.Algorithm); err != nil {
+			return change, err
+		}
+		e.Algorithm = metadata.AES256
 	case rule.KMSKey != "":
 		return change, s3error.New(s3error.InvalidArgument, "KMSMasterKeyID cannot go with the SSEAlgorithm %s.", metadata.AES256)
 	case e.IsZero():
 		return change, s3error.New(s3error.MalformedXML, "The Rule needs an SSEAlgorithm or an EncryptionType.")
-	case b.ActiveKey.IsZero(): // the metadata would say so too, but only once all masters know the setting
+	case b.ActiveKey.IsZero() && !e.OnlyBlocks(): // the metadata would say so too, but only once all masters know the setting
 		return change, metadata.ErrEncryptionOff()
 	}
 	return metadata.UpdateBucket{Encryption: &e}, nil

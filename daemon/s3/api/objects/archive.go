@@ -115,6 +115,8 @@ func (h *Handlers) addToArchive(r *s3request.Request, archive *zip.Writer, entry
 		return nil
 	case err != nil:
 		return err
+	case answer.Object.NeedsCustomerKey():
+		return errNoArchive(answer.Object)
 	}
 	content, err := archive.CreateHeader(&zip.FileHeader{Name: entry.path, Modified: answer.Object.Modified})
 	if err != nil {
@@ -125,6 +127,8 @@ func (h *Handlers) addToArchive(r *s3request.Request, archive *zip.Writer, entry
 	}
 	return h.newReader(answer).copyTo(r.Context(), content, web.Range{Length: answer.Object.Size})
 }
+
+func errNoArchive(o *metadata.Object) error { return errNeedsKey(o, "no archive can hold it") }
 
 // archiveList collects the entries of an archive, whose paths start in folder.
 type archiveList struct {
@@ -137,6 +141,9 @@ type archiveList struct {
 func (l *archiveList) add(ctx context.Context, objects []metadata.Object) error {
 	size := 0
 	for _, o := range objects {
+		if o.NeedsCustomerKey() {
+			return errNoArchive(&o)
+		}
 		segments := strings.Split(o.Key[len(l.folder):], "/")
 		for i, segment := range segments {
 			if endsMarker := segment == "" && i == len(segments)-1 && o.Size == 0; !endsMarker {

@@ -1,19 +1,22 @@
 package objects
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3request"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 )
 
 // GetAttributes answers GetObjectAttributes.
 func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) error {
 	request, err := parseAttributesRequest(r.HTTP.Header)
-	if err != nil {
+	key, keyErr := r.CustomerKey(r.HTTP.Header, customerkey.OfObject)
+	if err := cmp.Or(err, keyErr); err != nil {
 		return err
 	}
 	get, rows := metadata.GetObject{Key: r.Key, Version: r.Version(), Action: policy.GetObjectAttributes}, metadata.MaxPage
@@ -22,6 +25,9 @@ func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) er
 	}
 	answer, err := r.List(h.metadata, metadata.Query{GetObject: &get}, rows)
 	if err != nil {
+		return err
+	}
+	if err := checkKeyOfObject(key, answer.Object); err != nil {
 		return err
 	}
 	unchanged, err := checkReadConditions(r.HTTP.Header, "", answer.Object)

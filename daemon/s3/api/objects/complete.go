@@ -11,6 +11,7 @@ import (
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 )
 
@@ -20,7 +21,7 @@ const maxCompletionSize = 4 << 20
 // CompleteUpload answers CompleteMultipartUpload. No bytes move, so it needs no slowResponse.
 func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) error {
 	// The bucket is not looked up with the upload, because that is gone if the client repeats its completion.
-	bucket, err := h.bucketToUpload(r)
+	bucket, key, err := h.bucketToUpload(r)
 	if err != nil {
 		return err
 	}
@@ -32,36 +33,48 @@ func (h *Handlers) CompleteUpload(w http.ResponseWriter, r *s3request.Request) e
 	if err != nil {
 		return err
 	}
-	if err := h.checkCompletionAgrees(r); err != nil {
+	upload, err := h.uploadToComplete(r, key)
+	if err != nil {
 		return err
 	}
 	complete.Upload = uploadOf(r)
-	result, err := h.do(r, exactBucket(bucket), metadata.Command{CompleteUpload: &complete})
+	result, err := h.complete(r, bucket, upload, complete)
 	if err != nil {
 		return err
 	}
 	setNewVersion(w.Header(), result.Object)
-	setEncryption(w.Header(), bucket, result.Object)
+	setEncryption(w.Header(), bucket, result.Object, key)
 	d := s3request.NewDocument("CompleteMultipartUploadResult").Text("Location", location(r, r.HTTP.URL.Path))
 	d.Text("Bucket", r.Bucket).Text("Key", r.Key).ETag(result.Object.ETag)
 	return addObjectChecksum(d, result.Object).Send(w, http.StatusOK)
 }
 
-// checkCompletionAgrees refuses a completion whose headers ask for another checksum or ACL than its
-// upload began with. It asks for the upload only if there are such headers. A missing upload passes,
-// since the completion may be a repetition.
-func (h *Handlers) checkCompletionAgrees(r *s3request.Request) error {
-	if !repeatsBeginning(r.HTTP.Header) {
-		return nil
-	}
+// uploadToComplete returns the upload of r, or nil if it is missing, since the completion may be a repetition. It refuses a
+// completion that asks for another checksum, ACL or key than its upload began with. key is the client's, or nil.
+func (h *Handlers) uploadToComplete(r *s3request.Request, key *customerkey.Key) (*metadata.Upload, error) {
 	answer, err := h.ask(r, metadata.Query{GetUpload: new(uploadOf(r))})
 	if s3error.CodeOf(err) == s3error.NoSuchUpload {
-		return nil
+		return nil, nil
+	}
+	if err == nil && key != nil {
+		err = checkKeyOfUpload(key, answer.Upload)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return checkAgreement(r.HTTP.Header, answer.Upload)
+	return answer.Upload, checkAgreement(r.HTTP.Header, answer.Upload)
+}
+
+// complete sends a completion. Its checksums are those of the plain bytes, so they may reach the masters' log only once it is
+// certain that the upload had no key of a client. For a missing upload, a first attempt without them finds that out.
+func (h *Handlers) complete(r *s3request.Request, b *metadata.Bucket, upload *metadata.Upload, c metadata.CompleteUpload) (metadata.Result, error) {
+	if upload == nil || !upload.KeyCheck.IsZero() {
+		result, err := h.do(r, exactBucket(b), metadata.Command{CompleteUpload: new(c.WithoutChecksums())})
+		if err != nil || result.Object.NeedsCustomerKey() {
+			return result, err
+		}
+	}
+	return h.do(r, exactBucket(b), metadata.Command{CompleteUpload: &c})
 }
 
 // location returns the URL of a path on the host that r has asked.

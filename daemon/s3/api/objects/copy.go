@@ -74,10 +74,15 @@ func (h *Handlers) parseCopy(r *s3request.Request) (c copyRequest, err error) {
 	return c, nil
 }
 
+// hasCustomerKey reports whether the source or the copy is encrypted with a client's key. Then the bytes are encrypted anew.
+func (c copyRequest) hasCustomerKey() bool {
+	return c.source.customerKey != nil || c.customerKey != nil
+}
+
 // checkEffect refuses a copy onto itself that neither changes the object nor brings a version back.
 func (c copyRequest) checkEffect(target *metadata.Bucket) error {
 	bringsBack := c.source.version != "" && target.Versioning != metadata.Unversioned
-	if c.ontoItself && !c.changes && !bringsBack {
+	if c.ontoItself && !c.changes && !c.hasCustomerKey() && !bringsBack {
 		return s3error.New(s3error.InvalidRequest, "A copy of an object onto itself must change something. Send x-amz-metadata-directive: REPLACE.")
 	}
 	return nil
@@ -107,7 +112,7 @@ func (c copyRequest) meta(source metadata.Meta) metadata.Meta {
 // That holds for a copy onto itself that needs neither a new checksum nor another key, in a bucket without
 // versioning. A new version would need blobs of its own (rule N5).
 func (c copyRequest) keepsBytes(target *metadata.Bucket, source metadata.Answer) bool {
-	if !c.ontoItself || source.Bucket.Versioning != metadata.Unversioned {
+	if !c.ontoItself || c.hasCustomerKey() || source.Bucket.Versioning != metadata.Unversioned {
 		return false
 	}
 	sum := source.Object.Checksum
@@ -121,7 +126,7 @@ func (c copyRequest) keepsBytes(target *metadata.Bucket, source metadata.Answer)
 // its Meta is updated, provided that the object was not replaced meanwhile. Otherwise the bytes are stored as new
 // blobs, while the response is kept alive.
 func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c copyRequest) (*metadata.Object, error) {
-	target, err := h.bucketFor(r, c.putRequest)
+	target, err := h.bucketFor(r, &c.putRequest)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +149,7 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c co
 		update := metadata.UpdateObject{Key: put.Key, Meta: &put.Meta, IfContent: source.Object.Parts[0].Content, Condition: put.Condition}
 		result, err := h.do(r, exactBucket(target), metadata.Command{UpdateObject: &update})
 		if err == nil {
-			setEncryption(response.w.Header(), target, result.Object)
+			setEncryption(response.w.Header(), target, result.Object, nil)
 		}
 		return result.Object, err
 	}
@@ -155,14 +160,16 @@ func (h *Handlers) copyObject(r *s3request.Request, response *slowResponse, c co
 	if err := h.checkRoom(r, target, metadata.Room{Key: put.Key, Size: source.Object.Size}); err != nil {
 		return nil, err
 	}
-	algorithm := cmp.Or(c.algorithm, checksum.Algorithm(source.Object.Checksum.Algorithm), defaultAlgorithm)
+	job := copying{source: source, want: whole, sourceKey: c.source.customerKey}
+	job.algorithm = cmp.Or(c.algorithm, checksum.Algorithm(source.Object.Checksum.Algorithm), defaultAlgorithm)
 	if target.Versioning == metadata.VersioningEnabled {
 		response.lateHeader = s3request.VersionHeader // the version's id is known only after the copy, when the response may have begun
 	}
-	promiseEncryption(response.w.Header(), target)
+	promiseEncryption(response.w.Header(), target, c.customerKey)
 	var content metadata.Content
 	origin := originIn(target, put.Key)
-	response.keepAlive(func() { content, err = h.storeCopy(r.Context(), origin, source, whole, algorithm) })
+	origin.Customer, job.stream = c.customerKey.NewPart(c.customerKey.NewCheck())
+	response.keepAlive(func() { content, err = h.storeCopy(r.Context(), origin, job) })
 	if err != nil {
 		return nil, err
 	}
@@ -193,14 +200,14 @@ func (h *Handlers) CopyPart(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	setSourceVersion(w.Header(), source.Object)
-	promiseEncryption(w.Header(), target.bucket)
+	promiseEncryption(w.Header(), target.bucket, target.customerKey)
 	var content metadata.Content
 	response := &slowResponse{w: w, r: r}
-	response.keepAlive(func() {
-		content, err = h.storeCopy(r.Context(), target.origin(), source, want, cmp.Or(target.algorithm, defaultAlgorithm))
-	})
+	origin, stream := target.newPart()
+	job := copying{source: source, want: want, algorithm: cmp.Or(target.algorithm, defaultAlgorithm), sourceKey: from.customerKey, stream: stream}
+	response.keepAlive(func() { content, err = h.storeCopy(r.Context(), origin, job) })
 	if err == nil {
-		_, err = h.commit(r, target.bucket, target.origin(), content, target.command)
+		_, err = h.commit(r, target.bucket, origin, content, target.command)
 	}
 	if err != nil {
 		return response.fail(err)

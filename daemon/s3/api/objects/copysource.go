@@ -3,6 +3,7 @@ package objects
 import (
 	"cmp"
 	"context"
+	"crypto/cipher"
 	"crypto/md5"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/volume/web"
 )
@@ -31,14 +33,19 @@ const (
 type copySource struct {
 	bucket, key string
 	version     metadata.VersionID // "" for the current one
+	customerKey *customerkey.Key   // nil if the request brings none for it
 }
 
 // sourceOf returns the source that r names. The source's own bucket decides what its key means.
 func (h *Handlers) sourceOf(r *s3request.Request) (copySource, error) {
 	source, err := parseCopySource(r.Header(sourceHeader))
-	if err == nil {
-		source.key, err = r.KeyIn(h.metadata, source.bucket, source.key)
+	if err != nil {
+		return source, err
 	}
+	if source.customerKey, err = r.CustomerKey(r.HTTP.Header, customerkey.OfSource); err != nil {
+		return source, err
+	}
+	source.key, err = r.KeyIn(h.metadata, source.bucket, source.key)
 	return source, err
 }
 
@@ -60,7 +67,7 @@ func parseCopySource(text string) (copySource, error) {
 	return source, cmp.Or(err, metadata.CheckKey(key))
 }
 
-// askSource returns the source of a copy if the caller may do act to it, and if
+// askSource returns the source of a copy if the caller may do act to it, if the request has its key, and if
 // the conditions on the source hold.
 func (h *Handlers) askSource(r *s3request.Request, source copySource, only *metadata.Span, act policy.Action) (metadata.Answer, error) {
 	answer, err := h.metadata.Ask(r.Context(), metadata.Query{
@@ -72,6 +79,9 @@ func (h *Handlers) askSource(r *s3request.Request, source copySource, only *meta
 	}
 	if expected := r.Header("X-Amz-Source-Expected-Bucket-Owner"); expected != "" && expected != answer.Bucket.Owner {
 		return answer, s3error.New(s3error.AccessDenied, "The source's bucket does not belong to the owner in x-amz-source-expected-bucket-owner.")
+	}
+	if err := checkKeyOfObject(source.customerKey, answer.Object); err != nil {
+		return answer, err
 	}
 	unchanged, err := checkReadConditions(r.HTTP.Header, sourcePrefix, answer.Object)
 	switch { // where a download would get Not Modified, a copy fails
@@ -134,29 +144,52 @@ func rangeToCopy(span *metadata.Span, size int64) (web.Range, error) {
 	return want, nil
 }
 
+// copying says which bytes storeCopy copies. Without keys it copies them as they are stored, even if they are encrypted.
+type copying struct {
+	source    metadata.Answer
+	want      web.Range
+	algorithm checksum.Algorithm // of the copy, unless that is encrypted with a client's key
+
+	sourceKey *customerkey.Key // decrypts the source; may be nil
+	stream    cipher.Stream    // encrypts the copy; may be nil
+}
+
+// recoding returns a writer for the stored bytes of the source, which writes those of the copy to w.
+func (c copying) recoding(w io.Writer) io.Writer {
+	if c.stream != nil {
+		w = cipherWriter{c.stream, w}
+	}
+	return decrypting(w, c.sourceKey, c.source, c.want.Start)
+}
+
 // storeCopy reads a range of the source and stores it as new blobs, since no two contents may share
 // one (rule N5). It computes the MD5 and the checksum on the way. If the range is one whole part, the
-// MD5 must be the one that was stored for it.
-func (h *Handlers) storeCopy(ctx context.Context, origin blobs.Origin, source metadata.Answer, want web.Range, algorithm checksum.Algorithm) (metadata.Content, error) {
+// bytes that it reads must have the MD5 that was stored for it.
+func (h *Handlers) storeCopy(ctx context.Context, origin blobs.Origin, c copying) (metadata.Content, error) {
 	from, to := io.Pipe()
-	etagHash, checksumHash := md5.New(), algorithm.New()
+	etagHash, checksumHash := md5.New(), c.algorithm.New()
+	out, sourceHash := io.MultiWriter(to, etagHash, checksumHash), etagHash
+	if c.sourceKey != nil || c.stream != nil {
+		sourceHash = md5.New()
+		out = io.MultiWriter(sourceHash, c.recoding(out))
+	}
 	readCtx, stopReading := context.WithCancel(ctx)
 	var reading sync.WaitGroup
-	reading.Go(func() {
-		to.CloseWithError(h.newReader(source).copyTo(readCtx, io.MultiWriter(to, etagHash, checksumHash), want))
-	})
-	stored, err := h.blobs.Write(ctx, origin, from, want.Length)
+	reading.Go(func() { to.CloseWithError(h.newReader(c.source).copyTo(readCtx, out, c.want)) })
+	stored, err := h.blobs.Write(ctx, origin, from, c.want.Length)
 	stopReading()
 	from.Close()
 	reading.Wait()
 	if err != nil {
 		return metadata.Content{}, err
 	}
-	sum := metadata.Checksum{Algorithm: string(algorithm), Sum: checksumHash.Sum(nil)}
-	content := metadata.Content{Blobs: stored, MD5: [16]byte(etagHash.Sum(nil)), Checksum: sum}
-	if parts := source.Object.Parts; len(parts) == 1 && want.Length == parts[0].Size && content.MD5 != parts[0].MD5 {
+	if parts, read := c.source.Object.Parts, [16]byte(sourceHash.Sum(nil)); len(parts) == 1 && c.want.Length == parts[0].Size && read != parts[0].MD5 {
 		h.blobs.Discard(stored)
-		return metadata.Content{}, fmt.Errorf("copy object %q: its bytes have the MD5 %x, but were stored with %x", source.Object.Key, content.MD5, parts[0].MD5)
+		return metadata.Content{}, fmt.Errorf("copy object %q: its bytes have the MD5 %x, but were stored with %x", c.source.Object.Key, read, parts[0].MD5)
+	}
+	content := metadata.Content{Blobs: stored, MD5: [16]byte(etagHash.Sum(nil)), Customer: origin.Customer}
+	if origin.Customer.IsZero() {
+		content.Checksum = metadata.Checksum{Algorithm: string(c.algorithm), Sum: checksumHash.Sum(nil)}
 	}
 	return content, nil
 }

@@ -33,7 +33,7 @@ func (h *Handlers) PostForm(w http.ResponseWriter, r *s3request.Request) error {
 		return err
 	}
 	r.Caller.CannedACL = s3request.KnownACL(formACL(form.Fields)) // a form has it in a field instead of a header
-	bucket, err := h.bucketFor(r, put)
+	bucket, err := h.bucketFor(r, &put)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/lifecycle"
 )
@@ -29,8 +30,14 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
+	if resized && answer.Object.NeedsCustomerKey() {
+		return errNeedsKey(answer.Object, "it cannot be resized")
+	}
+	if err := checkKeyOfObject(get.customerKey, answer.Object); err != nil {
+		return err
+	}
 	lifecycle.SetExpiration(w.Header(), answer.Object.Expires)
-	setEncryption(w.Header(), answer.Bucket, answer.Object)
+	setEncryption(w.Header(), answer.Bucket, answer.Object, get.customerKey)
 	object, copyTo := answer.Object, h.newReader(answer).copyTo
 	if resized {
 		small, err := h.pictures.Resize(r.Context(), r.Query, object, copyTo)
@@ -59,21 +66,26 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 		w.WriteHeader(selected.status())
 		return nil
 	}
-	return copyTo(r.Context(), &lateStatus{w: w, status: selected.status()}, selected.Range)
+	body := decrypting(&lateStatus{w: w, status: selected.status()}, get.customerKey, answer, selected.Start)
+	return copyTo(r.Context(), body, selected.Range)
 }
 
 // getRequest is what a client asks of a read.
 type getRequest struct {
 	selector
-	signed    bool
-	overrides []metadata.Pair // of stored headers
+	signed      bool
+	overrides   []metadata.Pair  // of stored headers
+	customerKey *customerkey.Key // nil if it brings none
 }
 
-// parseGet reads the part number of a GetObject or HeadObject, and the response headers that its query overrides.
+// parseGet reads the part number and the key of a GetObject or HeadObject, and the response headers that its query overrides.
 func (h *Handlers) parseGet(r *s3request.Request) (get getRequest, err error) {
 	get = getRequest{selector: selector{header: r.HTTP.Header}, signed: r.Caller.AccessKey != "" || r.Caller.Admin}
 	if kind := s3request.EncryptionAskedBy(r.HTTP.Header); kind != "" {
 		return get, s3request.InvalidArgument(s3request.EncryptionHeader, kind, "has no meaning in a read")
+	}
+	if get.customerKey, err = r.CustomerKey(r.HTTP.Header, customerkey.OfObject); err != nil {
+		return get, err
 	}
 	if r.Query.Has(partNumberParameter) {
 		if get.partNumber, err = parsePartNumber(r); err != nil {

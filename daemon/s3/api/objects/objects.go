@@ -49,13 +49,14 @@ func (h *Handlers) writableBucket(r *s3request.Request, act policy.Action, key s
 }
 
 // bucketFor returns the bucket of r, if its caller may put the object there, and if the object would get
-// the encryption and the lock that it asks for.
-func (h *Handlers) bucketFor(r *s3request.Request, put putRequest) (*metadata.Bucket, error) {
+// the encryption and the lock that it asks for. It sets put.customerKey.
+func (h *Handlers) bucketFor(r *s3request.Request, put *putRequest) (*metadata.Bucket, error) {
 	b, err := h.writableBucket(r, policy.PutObject, put.Key)
 	if err != nil {
 		return nil, err
 	}
-	return b, cmp.Or(h.admitEncryption(r, b, put.Key, put.header), s3request.CheckLock(b, put.Meta.Lock))
+	put.customerKey, err = h.admitEncryption(r, b, put.Key, put.header)
+	return b, cmp.Or(err, s3request.CheckLock(b, put.Meta.Lock))
 }
 
 // exactBucket names b, and no later bucket of the same name.

@@ -55,7 +55,7 @@ func FuzzHeaders(f *testing.F) {
 		wantRefusal(t, err)
 		if metadata.CheckKey(text) == nil {
 			if got, err := parseCopySource("photos/" + url.QueryEscape(text)); err != nil || got != (copySource{bucket: "photos", key: text}) {
-				t.Errorf("the key %q reads as %q (%v)", text, got, err)
+				t.Errorf("the key %q reads as %+v (%v)", text, got, err)
 			}
 		}
 		size = min(max(size, 0), metadata.MaxObjectSize)

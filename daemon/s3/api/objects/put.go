@@ -2,14 +2,18 @@ package objects
 
 import (
 	"cmp"
+	"crypto/cipher"
+	"errors"
 	"io"
 	"net/http"
 
+	"weedd/cluster"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 )
 
@@ -19,7 +23,7 @@ func (h *Handlers) Put(w http.ResponseWriter, r *s3request.Request) error {
 	if err := cmp.Or(err, checkUnpacking(r)); err != nil {
 		return err
 	}
-	bucket, err := h.bucketFor(r, put)
+	bucket, err := h.bucketFor(r, &put)
 	if err != nil {
 		return err
 	}
@@ -42,6 +46,7 @@ type putRequest struct {
 	algorithm          checksum.Algorithm // to compute; "" if the client leaves that open
 	header             http.Header        // or the fields of a form
 	via                metadata.Via
+	customerKey        *customerkey.Key // nil if it brings none
 }
 
 func parsePut(key string, header http.Header) (putRequest, error) {
@@ -60,6 +65,9 @@ func (p putRequest) command(content metadata.Content) metadata.Command {
 // putBody stores a body as blobs, commits them as an object, and sets the headers that describe that object.
 func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket *metadata.Bucket, put putRequest, body *signature.Body) (*metadata.Object, error) {
 	origin := originIn(bucket, put.Key)
+	var stream cipher.Stream
+	origin.Customer, stream = put.customerKey.NewPart(put.customerKey.NewCheck())
+	body.Encrypt(stream)
 	content, err := h.storeBody(r, bucket, origin, body, cmp.Or(put.algorithm, defaultAlgorithm))
 	if err != nil {
 		return nil, err
@@ -70,15 +78,16 @@ func (h *Handlers) putBody(w http.ResponseWriter, r *s3request.Request, bucket *
 	}
 	setETag(w.Header(), result.Object.ETag)
 	setNewVersion(w.Header(), result.Object)
-	setEncryption(w.Header(), bucket, result.Object)
-	setChecksumHeader(w.Header(), content.Checksum, 0)
-	setChecksumType(w.Header(), content.Checksum)
+	setEncryption(w.Header(), bucket, result.Object, put.customerKey)
+	sum := checksumToAnswer(body, content)
+	setChecksumHeader(w.Header(), sum, 0)
+	setChecksumType(w.Header(), sum)
 	return result.Object, nil
 }
 
 // storeBody stores a body as blobs. The body fails at its end unless its digests are right, so a
 // content is both durable and checked (rule N1). fallback is the checksum to compute if the client
-// has named none.
+// has named none. Bytes that are encrypted with a client's key get no checksum.
 func (h *Handlers) storeBody(r *s3request.Request, bucket *metadata.Bucket, origin blobs.Origin, body *signature.Body, fallback checksum.Algorithm) (metadata.Content, error) {
 	room := metadata.Room{Key: origin.Key, Size: body.Size(), Upload: origin.Upload, Part: origin.Part}
 	source, err := h.withinQuota(r, bucket, room, &limitedBody{body: body, left: metadata.MaxPutSize})
@@ -89,19 +98,37 @@ func (h *Handlers) storeBody(r *s3request.Request, bucket *metadata.Bucket, orig
 		return metadata.Content{}, errTooLarge()
 	}
 	named, _ := body.Checksum()
-	fallbackHash := fallback.New()
-	if named == "" {
+	fallbackHash, keepsChecksum := fallback.New(), origin.Customer.IsZero()
+	if keepsChecksum && named == "" {
 		source = io.TeeReader(source, fallbackHash)
 	}
 	stored, err := h.blobs.Write(r.Context(), origin, source, body.Size())
 	if err != nil {
 		return metadata.Content{}, err
 	}
-	algorithm, sum := body.Checksum()
-	if named == "" {
-		algorithm, sum = fallback, fallbackHash.Sum(nil)
+	content := metadata.Content{Blobs: stored, MD5: [16]byte(body.MD5()), Customer: origin.Customer}
+	switch {
+	case keepsChecksum && named == "":
+		content.Checksum = metadata.Checksum{Algorithm: string(fallback), Sum: fallbackHash.Sum(nil)}
+	case keepsChecksum:
+		content.Checksum = checksumOf(body)
 	}
-	return metadata.Content{Blobs: stored, MD5: [16]byte(body.MD5()), Checksum: metadata.Checksum{Algorithm: string(algorithm), Sum: sum}}, nil
+	return content, nil
+}
+
+// checksumOf returns the checksum that the client has named for a body, after its end.
+func checksumOf(body *signature.Body) metadata.Checksum {
+	algorithm, sum := body.Checksum()
+	return metadata.Checksum{Algorithm: string(algorithm), Sum: sum}
+}
+
+// checksumToAnswer returns the checksum of a stored body for the response. The client gets the one that it has named even if
+// that is not stored.
+func checksumToAnswer(body *signature.Body, content metadata.Content) metadata.Checksum {
+	if content.Customer.IsZero() {
+		return content.Checksum
+	}
+	return checksumOf(body)
 }
 
 // commit sends the command that hands the blobs of a content to the metadata. If the client has gone
@@ -117,6 +144,9 @@ func (h *Handlers) commit(r *s3request.Request, bucket *metadata.Bucket, origin 
 			return metadata.Result{}, err
 		}
 		result, refusal := h.do(r, exactBucket(bucket), command(content))
+		if _, waits := errors.AsType[*cluster.UpgradeError](refusal); waits { // the command has not left this master
+			h.blobs.Discard(content.Blobs)
+		}
 		active, keyHasChanged := metadata.KeyDemandedBy(refusal)
 		if !keyHasChanged {
 			return result, refusal

@@ -20,7 +20,7 @@ const (
 	batchBytes = 8 << 30
 )
 
-// reader reads the bytes of one version of an object. It asks for blobs by their content, never by
+// reader reads the stored bytes of one version of an object. It asks for blobs by their content, never by
 // the object's key, so an overwrite cannot make it mix versions.
 type reader struct {
 	metadata metadata.Store

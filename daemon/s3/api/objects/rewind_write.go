@@ -95,6 +95,7 @@ func (w *rewinder) bringBack(k keyHistory) error {
 		return w.copyInParts(bucket, source, k.whileUnchanged())
 	}
 	origin := originIn(bucket, old.Key)
+	origin.Customer = old.Parts[0].Customer
 	content, err := w.copyRange(source, origin, web.Range{Length: old.Size})
 	if err != nil {
 		return err
@@ -104,14 +105,15 @@ func (w *rewinder) bringBack(k keyHistory) error {
 }
 
 func (w *rewinder) copyRange(source metadata.Answer, origin blobs.Origin, want web.Range) (metadata.Content, error) {
-	return w.storeCopy(w.r.Context(), origin, source, want, cmp.Or(checksum.Algorithm(source.Object.Checksum.Algorithm), defaultAlgorithm))
+	algorithm := cmp.Or(checksum.Algorithm(source.Object.Checksum.Algorithm), defaultAlgorithm)
+	return w.storeCopy(w.r.Context(), origin, copying{source: source, want: want, algorithm: algorithm})
 }
 
 // copyInParts copies a version as an upload with the same parts. So it may have any size, and keeps its ETag.
 func (w *rewinder) copyInParts(bucket *metadata.Bucket, source metadata.Answer, condition metadata.Condition) (err error) {
 	old := source.Object
 	kind := metadata.Checksum{Algorithm: old.Checksum.Algorithm, Composite: old.Checksum.Composite}
-	created, err := w.send(metadata.Command{CreateUpload: &metadata.CreateUpload{Key: old.Key, Meta: w.metaOf(old), Checksum: kind}})
+	created, err := w.send(metadata.Command{CreateUpload: &metadata.CreateUpload{Key: old.Key, Meta: w.metaOf(old), Checksum: kind, KeyCheck: old.KeyCheck}})
 	if err != nil {
 		return err
 	}
@@ -125,11 +127,13 @@ func (w *rewinder) copyInParts(bucket *metadata.Bucket, source metadata.Answer, 
 	var offset int64
 	for _, part := range old.Parts {
 		target := partTarget{bucket: bucket, upload: complete.Upload, number: part.Number}
-		content, err := w.copyRange(source, target.origin(), web.Range{Start: offset, Length: part.Size})
+		origin := target.origin()
+		origin.Customer = part.Customer
+		content, err := w.copyRange(source, origin, web.Range{Start: offset, Length: part.Size})
 		if err != nil {
 			return err
 		}
-		if err := w.sendContent(bucket, target.origin(), content, target.command); err != nil {
+		if err := w.sendContent(bucket, origin, content, target.command); err != nil {
 			return err
 		}
 		// The completion names the MD5 that was stored, so it fails if the bytes have changed.

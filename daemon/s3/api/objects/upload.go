@@ -2,6 +2,7 @@ package objects
 
 import (
 	"cmp"
+	"crypto/cipher"
 	"encoding/hex"
 	"net/http"
 
@@ -11,6 +12,7 @@ import (
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/s3/data/checksum"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/lifecycle"
 )
@@ -20,13 +22,14 @@ func uploadOf(r *s3request.Request) metadata.UploadRef {
 }
 
 // bucketToUpload returns the bucket in which r begins or completes an upload, if its caller may do that,
-// and if it asks for no encryption that the store lacks.
-func (h *Handlers) bucketToUpload(r *s3request.Request) (*metadata.Bucket, error) {
+// and if it asks for no encryption that the store lacks. It also returns the client's key, or nil.
+func (h *Handlers) bucketToUpload(r *s3request.Request) (*metadata.Bucket, *customerkey.Key, error) {
 	b, err := h.writableBucket(r, policy.PutObject, r.Key)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return b, h.admitEncryption(r, b, r.Key, r.HTTP.Header)
+	key, err := h.admitEncryption(r, b, r.Key, r.HTTP.Header)
+	return b, key, err
 }
 
 // CreateUpload answers CreateMultipartUpload.
@@ -37,16 +40,20 @@ func (h *Handlers) CreateUpload(w http.ResponseWriter, r *s3request.Request) err
 	if err := cmp.Or(metaErr, checksumErr, conditionErr); err != nil {
 		return err
 	}
-	bucket, err := h.bucketToUpload(r)
+	bucket, key, err := h.bucketToUpload(r)
 	if err != nil {
 		return err
 	}
-	result, err := h.do(r, exactBucket(bucket), metadata.Command{CreateUpload: &metadata.CreateUpload{Key: r.Key, Meta: meta, Checksum: sum, Condition: condition}})
+	create := &metadata.CreateUpload{Key: r.Key, Meta: meta, Condition: condition, KeyCheck: key.NewCheck()}
+	if key == nil {
+		create.Checksum = sum
+	}
+	result, err := h.do(r, exactBucket(bucket), metadata.Command{CreateUpload: create})
 	if err != nil {
 		return err
 	}
 	lifecycle.SetAbortDate(w.Header(), result.Aborts)
-	promiseEncryption(w.Header(), bucket)
+	promiseEncryption(w.Header(), bucket, key)
 	if sum.Algorithm != "" {
 		w.Header().Set(algorithmHeader, sum.Algorithm)
 		setChecksumType(w.Header(), sum)
@@ -66,16 +73,18 @@ func (h *Handlers) PutPart(w http.ResponseWriter, r *s3request.Request) error {
 	if err != nil {
 		return err
 	}
-	content, err := h.storeBody(r, target.bucket, target.origin(), body, defaultAlgorithm)
+	origin, stream := target.newPart()
+	body.Encrypt(stream)
+	content, err := h.storeBody(r, target.bucket, origin, body, defaultAlgorithm)
 	if err != nil {
 		return err
 	}
-	if _, err := h.commit(r, target.bucket, target.origin(), content, target.command); err != nil {
+	if _, err := h.commit(r, target.bucket, origin, content, target.command); err != nil {
 		return err
 	}
 	setETag(w.Header(), hex.EncodeToString(content.MD5[:]))
-	promiseEncryption(w.Header(), target.bucket)
-	setChecksumHeader(w.Header(), content.Checksum, 0)
+	promiseEncryption(w.Header(), target.bucket, target.customerKey)
+	setChecksumHeader(w.Header(), checksumToAnswer(body, content), 0)
 	w.WriteHeader(http.StatusOK)
 	return nil
 }
@@ -86,6 +95,9 @@ type partTarget struct {
 	upload    metadata.UploadRef
 	number    int
 	algorithm checksum.Algorithm // of the upload; "" for none
+
+	customerKey *customerkey.Key // nil if the upload has none
+	keyCheck    customerkey.Check
 }
 
 // askPartTarget returns the bucket, upload and part number that r names, if the upload is open, the
@@ -100,18 +112,14 @@ func (h *Handlers) askPartTarget(r *s3request.Request) (partTarget, error) {
 	if err != nil {
 		return partTarget{}, err
 	}
-	if err := h.admitEncryption(r, answer.Bucket, r.Key, r.HTTP.Header); err != nil {
+	key, err := h.admitEncryption(r, answer.Bucket, r.Key, r.HTTP.Header)
+	if err != nil {
 		return partTarget{}, err
 	}
-	if err := checkAgreement(r.HTTP.Header, answer.Upload); err != nil {
+	if err := cmp.Or(checkKeyOfUpload(key, answer.Upload), checkAgreement(r.HTTP.Header, answer.Upload)); err != nil {
 		return partTarget{}, err
 	}
-	return partTarget{answer.Bucket, upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm)}, nil
-}
-
-// repeatsBeginning reports whether a part or a completion has a header that checkAgreement compares.
-func repeatsBeginning(header http.Header) bool {
-	return cmp.Or(header.Get(algorithmHeader), header.Get(checksumTypeHeader), header.Get("X-Amz-Acl")) != ""
+	return partTarget{answer.Bucket, upload, number, checksum.Algorithm(answer.Upload.Checksum.Algorithm), key, answer.Upload.KeyCheck}, nil
 }
 
 // checkAgreement refuses a part or a completion that asks for another kind of checksum, or another
@@ -139,6 +147,13 @@ func checkAgreement(header http.Header, upload *metadata.Upload) error {
 
 func (t partTarget) origin() blobs.Origin {
 	return blobs.Origin{Bucket: t.bucket.Name, Key: t.upload.Key, Upload: t.upload.ID, Part: t.number, SealWith: t.bucket.ActiveKey}
+}
+
+// newPart returns the origin of bytes that a client brings, and the cipher for them; nil if the upload has no key.
+func (t partTarget) newPart() (origin blobs.Origin, stream cipher.Stream) {
+	origin = t.origin()
+	origin.Customer, stream = t.customerKey.NewPart(t.keyCheck)
+	return origin, stream
 }
 
 func (t partTarget) command(content metadata.Content) metadata.Command {

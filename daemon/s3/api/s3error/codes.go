@@ -30,6 +30,7 @@ const (
 	InvalidBucketName                              Code = "InvalidBucketName"
 	InvalidBucketState                             Code = "InvalidBucketState"
 	InvalidDigest                                  Code = "InvalidDigest"
+	InvalidEncryptionAlgorithmError                Code = "InvalidEncryptionAlgorithmError"
 	InvalidLocationConstraint                      Code = "InvalidLocationConstraint"
 	InvalidPart                                    Code = "InvalidPart"
 	InvalidPartNumber                              Code = "InvalidPartNumber"

@@ -99,7 +99,13 @@ export class Client {
     return { uploads, hasMore: xml.text('IsTruncated') === 'true' };
   }
 
-  async head(object) { return (await this.send('HEAD', object)).headers; }
+  async head(object) {
+    const { headers } = await this.send('HEAD', object).catch(async error => {
+      if (error.status === 400) await this.read(object, { headers: { range: 'bytes=0-0' } }); // only its refusal has words, as for an object with a client's key
+      throw error;
+    });
+    return headers;
+  }
 
   async read(object, options) { return (await this.send('GET', object, { ...options, raw: true })).bytes; }
 

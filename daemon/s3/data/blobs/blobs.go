@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
 )
@@ -38,4 +39,6 @@ type Origin struct {
 
 	// SealWith is the store's active key, which the metadata demands of new blobs; zero leaves them plain.
 	SealWith seal.KeyID
+
+	Customer customerkey.Stamp // of the content, whose bytes are encrypted already
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"weedd/cluster/master"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
 	"weedd/volume"
@@ -180,7 +181,7 @@ func (u *upload) store(ctx context.Context, p piece) (metadata.Blob, error) {
 	}
 	pairs, err := json.Marshal(Label{
 		Bucket: u.origin.Bucket, Key: u.origin.Key, Upload: u.origin.Upload, Part: u.origin.Part, Write: u.id, Offset: p.offset, Last: p.last,
-		SealKey: blob.Seal.Key, Salt: blob.Seal.Salt,
+		SealKey: blob.Seal.Key, Salt: blob.Seal.Salt, Customer: u.origin.Customer,
 	})
 	if err != nil {
 		return metadata.Blob{}, err
@@ -207,6 +208,8 @@ type Label struct {
 	// A sealed blob repeats its stamp here.
 	SealKey seal.KeyID `json:"SealKey,omitzero"`
 	Salt    seal.Salt  `json:"Salt,omitzero"`
+
+	Customer customerkey.Stamp `json:"Customer,omitzero"`
 }
 
 // piece is the bytes of one blob, with their memory.

@@ -67,6 +67,9 @@ func (m *Mirror) send(ctx context.Context, c metadata.Change, cost *atomic.Int64
 // update sends what the target lacks of an object. So a repeat is cheap, and adds no version there.
 func (m *Mirror) update(ctx context.Context, source metadata.Answer, event metadata.Event, cost *atomic.Int64) error {
 	o := source.Object
+	if o.NeedsCustomerKey() {
+		return errCustomerKey
+	}
 	if err := m.checkKey(ctx, o.Key); err != nil {
 		return err
 	}
@@ -112,6 +115,8 @@ func (m *Mirror) remove(ctx context.Context, key string) error {
 	}
 	return err
 }
+
+var errCustomerKey = feed.Reject(errors.New("it is encrypted with a key of its client (SSE-C), so no mirror can get it; a replica or a backup can"))
 
 var errOtherKey = feed.Reject(errors.New("the server would store it under another key, without the slash at its start"))
 

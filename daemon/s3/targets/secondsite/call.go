@@ -21,6 +21,8 @@ import (
 
 var errNotWeedd = errors.New("the server is no weedd that has replicas; upgrade it, or use --mirror")
 
+var errTooOldForCustomerKey = feed.Reject(errors.New("it is encrypted with a key of its client (SSE-C), and waits until all masters of the replica have 0.6.0 or later"))
+
 func (s *Sender) call(ctx context.Context, req request) (response, error) {
 	resp, err := s.callWith(ctx, req, s3client.Request{})
 	if err == nil || req.Change != nil || !strings.Contains(err.Error(), "is the replica of store") {
@@ -54,6 +56,9 @@ func (s *Sender) callWith(ctx context.Context, req request, content s3client.Req
 		r.Query.Set(KeyParameter, req.Change.Object.Key)
 	}
 	answer, err := s.client.Send(ctx, r)
+	if req.Change != nil && req.Change.Object.NeedsCustomerKey() && s3client.HasCode(err, string(s3error.NotImplemented)) {
+		return resp, errTooOldForCustomerKey
+	}
 	if err != nil {
 		return resp, s.explain(err, req.Change != nil)
 	}

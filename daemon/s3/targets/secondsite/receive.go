@@ -3,16 +3,19 @@ package secondsite
 import (
 	"context"
 	"crypto/md5"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
 
+	"weedd/cluster"
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/api/objects"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/api/s3request"
 	"weedd/daemon/s3/data/blobs"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/metadata/positional"
 )
@@ -79,6 +82,7 @@ func (h Receiver) read(ctx context.Context, b *metadata.Bucket, req request) (re
 	a, err := h.ask(ctx, b, q)
 	for i, o := range a.Objects { // the rest of its Meta never changes
 		a.Objects[i].Meta = metadata.Meta{Tags: o.Meta.Tags, Lock: o.Meta.Lock}
+		a.Objects[i].KeyCheck = customerkey.Check{} // which a source before 0.6.0 could not read
 	}
 	return response{Objects: a.Objects, More: a.More, Promoted: b.Replica.Promoted}, err
 }
@@ -103,6 +107,10 @@ func (h Receiver) change(r *s3request.Request, b *metadata.Bucket, c *metadata.R
 	// A GET sends these headers, so a source must not choose others than an upload can.
 	c.Object.Meta.Headers = slices.DeleteFunc(c.Object.Meta.Headers, func(p metadata.Pair) bool { return !objects.IsMetaHeader(p.Name) })
 	result, err := h.Metadata.Do(r.Context(), metadata.Command{Caller: r.Caller, Bucket: metadata.BucketRef{Name: b.Name, ID: b.ID}, Replicate: c})
+	if _, waits := errors.AsType[*cluster.UpgradeError](err); waits && c.Object.NeedsCustomerKey() { // so that the other versions go on
+		h.Blobs.Discard(c.Content.Blobs) // the command has not left this master
+		return resp, s3error.New(s3error.NotImplemented, "A version with a client's key waits for the upgrade of all masters.")
+	}
 	resp = response{Has: result.Object != nil, Upload: result.UploadID}
 	if resp.Upload != "" && c.Object.PartCount > 0 {
 		resp.Parts, err = h.storedParts(r.Context(), b, metadata.UploadRef{Key: c.Object.Key, ID: resp.Upload})
@@ -122,7 +130,7 @@ func (h Receiver) store(ctx context.Context, b *metadata.Bucket, c *metadata.Rep
 		}
 	}
 	sum := md5.New()
-	origin := blobs.Origin{Bucket: b.Name, Key: c.Object.Key, Upload: c.Upload, Part: c.Part, SealWith: b.ActiveKey}
+	origin := blobs.Origin{Bucket: b.Name, Key: c.Object.Key, Upload: c.Upload, Part: c.Part, SealWith: b.ActiveKey, Customer: c.Content.Customer}
 	stored, err := h.Blobs.Write(ctx, origin, io.TeeReader(body, sum), size)
 	if err == nil && [md5.Size]byte(sum.Sum(nil)) != c.Content.MD5 {
 		h.Blobs.Discard(stored)

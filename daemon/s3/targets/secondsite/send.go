@@ -147,7 +147,7 @@ func (s *Sender) sendParts(ctx context.Context, o metadata.Object, found metadat
 // sendBytes sends a change with the bytes of the part at an index.
 func (s *Sender) sendBytes(ctx context.Context, c metadata.Replicate, found metadata.Answer, index int) error {
 	part := found.Object.Parts[index]
-	c.Content = metadata.Content{MD5: part.MD5, Checksum: part.Checksum}
+	c.Content = metadata.Content{MD5: part.MD5, Checksum: part.Checksum, Customer: part.Customer}
 	_, err := s.callWith(ctx, request{Change: &c}, s.source.PartRequest(ctx, found, index))
 	return err
 }

@@ -255,10 +255,10 @@ func (m *Master) command(ctx context.Context, c metadata.Command, _ io.Reader, _
 func contentOf(c *metadata.Command) (*metadata.Content, blobs.Origin) {
 	switch {
 	case c.RestoreObject != nil:
-		return &c.RestoreObject.Content, blobs.Origin{Bucket: c.Bucket.Name, Key: c.RestoreObject.Object.Key}
+		return &c.RestoreObject.Content, blobs.Origin{Bucket: c.Bucket.Name, Key: c.RestoreObject.Object.Key, Customer: c.RestoreObject.Content.Customer}
 	case c.PutPart != nil:
 		upload := c.PutPart.Upload
-		return &c.PutPart.Content, blobs.Origin{Bucket: c.Bucket.Name, Key: upload.Key, Upload: upload.ID, Part: c.PutPart.Number}
+		return &c.PutPart.Content, blobs.Origin{Bucket: c.Bucket.Name, Key: upload.Key, Upload: upload.ID, Part: c.PutPart.Number, Customer: c.PutPart.Content.Customer}
 	}
 	return nil, blobs.Origin{}
 }

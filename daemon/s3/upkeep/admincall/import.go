@@ -10,6 +10,7 @@ import (
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 )
@@ -95,9 +96,9 @@ type ImportedVersion struct {
 }
 
 // Write stores a version with the v.Size bytes of body, or a delete marker. It returns the MD5 of the bytes that have
-// arrived. If stated is not nil, bytes with another MD5 are refused with BadDigest.
-func (b *ImportedBucket) Write(ctx context.Context, v ImportedVersion, stated *[md5.Size]byte, body io.Reader) (sum [md5.Size]byte, err error) {
-	step := metadata.Import{Step: metadata.ImportVersion, Object: v.Object, Condition: v.Condition, Content: metadata.Content{MD5: *cmp.Or(stated, &unknownMD5)}}
+// arrived. stated has no blobs. If it has an MD5, bytes with another are refused with BadDigest.
+func (b *ImportedBucket) Write(ctx context.Context, v ImportedVersion, stated metadata.Content, body io.Reader) (sum [md5.Size]byte, err error) {
+	step := metadata.Import{Step: metadata.ImportVersion, Object: v.Object, Condition: v.Condition, Content: stated}
 	_, sum, err = b.send(ctx, step, body, v.Size)
 	return sum, err
 }
@@ -159,7 +160,8 @@ func (b *ImportedBucket) send(ctx context.Context, step metadata.Import, body io
 
 // ImportedUpload is a version that arrives in parts. Safe for concurrent use.
 type ImportedUpload struct {
-	Stored map[int]metadata.Part // by number: the parts that an earlier run has left
+	Stored   map[int]metadata.Part // by number: the parts that an earlier run has left
+	KeyCheck customerkey.Check     // with which it began, perhaps in that run
 
 	bucket  *ImportedBucket
 	version ImportedVersion
@@ -179,6 +181,7 @@ func (b *ImportedBucket) Upload(ctx context.Context, v ImportedVersion) (*Import
 		if err != nil {
 			return nil, err
 		}
+		u.KeyCheck = answer.Upload.KeyCheck
 		for _, part := range answer.Parts {
 			u.Stored[part.Number], list.After = part, part.Number
 		}
@@ -189,9 +192,8 @@ func (b *ImportedBucket) Upload(ctx context.Context, v ImportedVersion) (*Import
 }
 
 // WritePart stores a part, as ImportedBucket.Write stores a whole version.
-func (u *ImportedUpload) WritePart(ctx context.Context, number int, size int64, checksum metadata.Checksum, stated *[md5.Size]byte, body io.Reader) (sum [md5.Size]byte, err error) {
-	content := metadata.Content{MD5: *cmp.Or(stated, &unknownMD5), Checksum: checksum}
-	step := metadata.Import{Step: metadata.ImportPart, Object: metadata.Object{Key: u.version.Key}, Upload: u.id, Part: number, Content: content}
+func (u *ImportedUpload) WritePart(ctx context.Context, number int, size int64, stated metadata.Content, body io.Reader) (sum [md5.Size]byte, err error) {
+	step := metadata.Import{Step: metadata.ImportPart, Object: metadata.Object{Key: u.version.Key}, Upload: u.id, Part: number, Content: stated}
 	_, sum, err = u.bucket.send(ctx, step, body, size)
 	return sum, err
 }

@@ -43,7 +43,7 @@ func (m *Master) importStep(ctx context.Context, c metadata.Command, in io.Reade
 // importContent stores the bytes of in as the content of c. It refuses them if c states another MD5 (rule N1).
 func (m *Master) importContent(ctx context.Context, c *metadata.Command, in io.Reader, size int64) error {
 	step, hash := c.Import, md5.New()
-	origin := blobs.Origin{Bucket: c.Bucket.Name, Key: step.Object.Key, Upload: step.Upload, Part: step.Part}
+	origin := blobs.Origin{Bucket: c.Bucket.Name, Key: step.Object.Key, Upload: step.Upload, Part: step.Part, Customer: step.Content.Customer}
 	written, err := m.write(ctx, origin, io.TeeReader(in, hash), size)
 	if err != nil {
 		return err

@@ -53,13 +53,13 @@ func held(key string, second, size int64) ImportedVersion {
 func TestOnlyBytesWithTheStatedMD5AreImported(t *testing.T) {
 	r, cat := newRig(t), md5.Sum([]byte("cat"))
 	for _, data := range []string{"dog", "ca", "cats", "cat"} {
-		_, err := r.Write(t.Context(), held("a", 1, 3), &cat, strings.NewReader(data))
+		_, err := r.Write(t.Context(), held("a", 1, 3), metadata.Content{MD5: cat}, strings.NewReader(data))
 		page, _, _ := r.List(t.Context(), nil)
 		if good := data == "cat"; (err == nil) != good || (len(page) > 0) != good || (len(r.blobs.List()) > 0) != good {
 			t.Errorf("%q: %v; versions: %v; blobs: %v", data, err, page, r.blobs.List())
 		}
 	}
-	if sum, err := r.Write(t.Context(), held("b", 1, 3), nil, strings.NewReader("cat")); err != nil || sum != cat {
+	if sum, err := r.Write(t.Context(), held("b", 1, 3), metadata.Content{}, strings.NewReader("cat")); err != nil || sum != cat {
 		t.Errorf("without a stated MD5: %x, %v", sum, err)
 	}
 }
@@ -69,15 +69,15 @@ func TestAnUploadGoesOnWhereItWasInterrupted(t *testing.T) {
 	v.PartCount = 2
 	first, err := r.Upload(ctx, v)
 	want(t, "", err)
-	want(t, "", errorOf(first.WritePart(ctx, 1, 2, metadata.Checksum{}, nil, strings.NewReader("ab"))))
-	want(t, s3error.BadDigest, errorOf(first.WritePart(ctx, 2, 3, metadata.Checksum{}, &[md5.Size]byte{1}, strings.NewReader("cde"))))
+	want(t, "", errorOf(first.WritePart(ctx, 1, 2, metadata.Content{}, strings.NewReader("ab"))))
+	want(t, s3error.BadDigest, errorOf(first.WritePart(ctx, 2, 3, metadata.Content{MD5: [md5.Size]byte{1}}, strings.NewReader("cde"))))
 	want(t, s3error.InvalidRequest, first.Complete(ctx))
 
 	second, err := r.Upload(ctx, v)
 	if err != nil || len(second.Stored) != 1 || second.Stored[1].MD5 != md5.Sum([]byte("ab")) {
 		t.Fatalf("%+v, %v", second, err)
 	}
-	want(t, "", errorOf(second.WritePart(ctx, 2, 3, metadata.Checksum{}, nil, strings.NewReader("cde"))))
+	want(t, "", errorOf(second.WritePart(ctx, 2, 3, metadata.Content{}, strings.NewReader("cde"))))
 	want(t, "", errors.Join(second.Complete(ctx), second.Complete(ctx), first.Abort(ctx)))
 	if page, _, err := r.List(ctx, nil); err != nil || len(page) != 1 || page[0].PartCount != 2 || page[0].ETag != "etag" {
 		t.Errorf("%+v, %v", page, err)
@@ -92,7 +92,7 @@ func TestAListingAndAnAbortCoverAllPages(t *testing.T) {
 		if len(written) == metadata.MaxPage-1 { // the first page ends with it
 			v.Version, v.Place = metadata.NullVersion, v.Version
 		}
-		want(t, "", errorOf(r.Write(ctx, v, nil, nil)))
+		want(t, "", errorOf(r.Write(ctx, v, metadata.Content{}, nil)))
 		written = append(written, fmt.Sprint(v.Version, true))
 	}
 	r.unanimous = true
@@ -120,7 +120,7 @@ func TestAListingAndAnAbortCoverAllPages(t *testing.T) {
 
 func TestOnlyTheMasterSaysThatAllMastersConfirm(t *testing.T) {
 	r, v := newRig(t), held("a", 1, 0)
-	want(t, "", errorOf(r.Write(t.Context(), v, nil, nil)))
+	want(t, "", errorOf(r.Write(t.Context(), v, metadata.Content{}, nil)))
 	for _, step := range []metadata.ImportStep{metadata.RemoveImported, metadata.AbortImport} {
 		_, err := r.do(t.Context(), metadata.Import{Step: step, Object: v.Object, Unanimous: true})
 		want(t, s3error.ImportNeedsAllMasters, err)

@@ -98,7 +98,7 @@ func (m *Master) referencedContent(ctx context.Context, id metadata.ContentID) (
 // swap stores the bytes of r as new blobs, and has the metadata put them in place of a content's old
 // ones, if they prove to be the same bytes (rule N12).
 func (m *Master) swap(ctx context.Context, old *metadata.ReferencedContent, r io.Reader) error {
-	origin := blobs.Origin{Bucket: old.Bucket, Key: old.Key, Upload: old.Upload, Part: old.Part.Number}
+	origin := blobs.Origin{Bucket: old.Bucket, Key: old.Key, Upload: old.Upload, Part: old.Part.Number, Customer: old.Part.Customer}
 	written, err := m.write(ctx, origin, r, old.Part.Size)
 	if err != nil {
 		return err

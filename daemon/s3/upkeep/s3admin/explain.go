@@ -37,6 +37,7 @@ type Question struct {
 	AccessKey     string `json:"access_key,omitempty"` // one of the key's, whose end and policy then count
 	IfNoneMatch   bool   `json:"if_none_match,omitempty"`
 	RetentionDays int64  `json:"retention_days,omitempty"`
+	CustomerKey   bool   `json:"customer_key,omitempty"`
 }
 
 // Explanation is the response to a Question.
@@ -78,7 +79,7 @@ func (q Question) parse() (e metadata.Explain, err error) {
 		KeyName: q.Key, Action: act, Key: q.Object, Version: metadata.VersionID(q.Version), Address: q.SourceIP, TLS: q.TLS, CannedACL: q.ACL, Referer: q.Referer,
 		Page: metadata.Page{Prefix: q.Prefix, Delimiter: q.Delimiter, Limit: min(max(cmp.Or(q.MaxKeys, metadata.MaxPage), 1), metadata.MaxPage)},
 		Tags: sortedPairs(q.Tags), Claims: sortedPairs(q.Claims), Encryption: q.Encryption,
-		AccessKey: q.AccessKey, IfAbsent: q.IfNoneMatch, RetentionDays: q.RetentionDays,
+		AccessKey: q.AccessKey, IfAbsent: q.IfNoneMatch, RetentionDays: q.RetentionDays, CustomerKey: q.CustomerKey,
 	}
 	_, err = s3request.ParseCannedACL(q.ACL)
 	return e, err

@@ -42,12 +42,17 @@ type Exported struct {
 	MarkedBuckets int `json:"marked_buckets,omitempty"`
 	// NewerRights counts the named policies, groups, keys and buckets' policies that releases before 0.6.0 cannot restore.
 	NewerRights int `json:"newer_rights,omitempty"`
+	// CustomerKeyVersions are encrypted with keys of their clients. Releases before 0.6.0 cannot restore them.
+	CustomerKeyVersions int64 `json:"customer_key_versions,omitempty"`
 }
 
 func (e *Exported) count(item metadata.Item) {
 	e.EncryptionKeys.AddBlobs(item.Blobs...)
 	if item.IsNewerThanVersion5() {
 		e.NewerRights++
+	}
+	if item.Object != nil && item.Object.NeedsCustomerKey() {
+		e.CustomerKeyVersions++
 	}
 	switch {
 	case item.Mark != nil, item.NamedPolicy != nil, item.Group != nil:

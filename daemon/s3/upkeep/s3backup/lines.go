@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"weedd/daemon/s3/access/rights"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
 	"weedd/volume"
@@ -27,6 +28,9 @@ const (
 	bucketKind     = "bucket"
 	objectKind     = "object"
 	partKind       = "part"
+	// These are for an object with a client's key, whose cipher text releases before 0.6.0 would restore as its bytes.
+	encryptedObjectKind = "object2"
+	encryptedPartKind   = "part2"
 )
 
 type markLine struct {
@@ -121,6 +125,8 @@ type objectLine struct {
 	Replaced     time.Time          `json:"replaced,omitzero"`
 	Retention    retention          `json:"retention,omitzero"`
 	LegalHold    *bool              `json:"legal_hold,omitempty"`
+
+	Customer customerkey.Stamp `json:"customer,omitzero"` // without parts
 }
 
 type retention struct {
@@ -134,6 +140,8 @@ type partLine struct {
 	MD5      digest        `json:"md5"`
 	Checksum checksumField `json:"checksum,omitzero"`
 	Blobs    []blob        `json:"blobs,omitempty"`
+
+	Customer customerkey.Stamp `json:"customer,omitzero"`
 }
 
 type checksumField struct {

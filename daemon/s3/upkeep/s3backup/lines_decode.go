@@ -26,13 +26,14 @@ func (d *MetadataDecoder) SkipObjects() { d.skipping = true }
 // Decode reads one line. It returns an item once that is whole, and else nil. It skips kinds of lines
 // and fields that it does not know.
 func (d *MetadataDecoder) Decode(kind string, value []byte) (item *metadata.Item, err error) {
+	isObject, isPart := kind == objectKind || kind == encryptedObjectKind, kind == partKind || kind == encryptedPartKind
 	switch {
-	case d.skipping && (kind == objectKind || kind == partKind): // the caller has no use for the objects of this bucket
-	case kind == partKind:
+	case d.skipping && (isObject || isPart): // the caller has no use for the objects of this bucket
+	case isPart:
 		item, err = decodeLine(value, d.addPart)
 	case d.pending != nil:
 		err = errors.New("the object before it lacks parts")
-	case kind == objectKind:
+	case isObject:
 		item, err = decodeLine(value, d.beginObject)
 	case kind == bucketKind:
 		item, err = decodeLine(value, d.beginBucket)
@@ -108,7 +109,7 @@ func (d *MetadataDecoder) beginObject(line *objectLine) (*metadata.Item, error) 
 		d.pending = item
 		return nil, nil
 	}
-	whole := partLine{Size: line.Size, Checksum: line.Checksum, Blobs: line.Blobs}
+	whole := partLine{Size: line.Size, Checksum: line.Checksum, Blobs: line.Blobs, Customer: line.Customer}
 	if line.MD5 != nil { // the line has it only if the ETag is not that MD5
 		whole.MD5 = *line.MD5
 	} else if err := whole.MD5.UnmarshalText([]byte(line.ETag)); err != nil {
@@ -133,7 +134,8 @@ func (d *MetadataDecoder) addPart(line *partLine) (*metadata.Item, error) {
 }
 
 func appendPart(item *metadata.Item, p *partLine) {
-	item.Object.Parts = append(item.Object.Parts, metadata.Part{Number: p.Number, Size: p.Size, MD5: p.MD5, Checksum: metadata.Checksum(p.Checksum)})
+	item.Object.Parts = append(item.Object.Parts, metadata.Part{Number: p.Number, Size: p.Size, MD5: p.MD5, Checksum: metadata.Checksum(p.Checksum), Customer: p.Customer})
+	item.Object.KeyCheck = p.Customer.Check
 	item.Blobs = append(item.Blobs, convert(p.Blobs, decodeBlob))
 }
 

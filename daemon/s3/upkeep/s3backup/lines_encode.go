@@ -66,13 +66,17 @@ func (e *MetadataEncoder) writeObject(o *metadata.Object, blobs [][]metadata.Blo
 		if sum := o.Parts[0].MD5; hex.EncodeToString(sum[:]) != o.ETag {
 			line.MD5 = new(digest(sum))
 		}
-		line.Blobs = encodeBlobs(blobs[0])
+		line.Blobs, line.Customer = encodeBlobs(blobs[0]), o.Parts[0].Customer
 	}
-	if err := e.writeLine(objectKind, line); err != nil {
+	ofObject, ofParts := objectKind, partKind
+	if o.NeedsCustomerKey() {
+		ofObject, ofParts = encryptedObjectKind, encryptedPartKind
+	}
+	if err := e.writeLine(ofObject, line); err != nil {
 		return err
 	}
 	for i, p := range o.Parts[:o.PartCount] {
-		if err := e.writeLine(partKind, partLine{p.Number, p.Size, p.MD5, checksumField(p.Checksum), encodeBlobs(blobs[i])}); err != nil {
+		if err := e.writeLine(ofParts, partLine{p.Number, p.Size, p.MD5, checksumField(p.Checksum), encodeBlobs(blobs[i]), p.Customer}); err != nil {
 			return err
 		}
 	}

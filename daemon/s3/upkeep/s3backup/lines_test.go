@@ -11,6 +11,7 @@ import (
 
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3rules"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
 	"weedd/volume"
@@ -22,6 +23,7 @@ func golden() []metadata.Item {
 	at, sum := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), [16]byte{1}
 	crc := metadata.Checksum{Algorithm: "CRC32", Sum: []byte{1, 2, 3, 4}}
 	b := metadata.Blob{ID: volume.FileID{Volume: 3, Key: 1, Cookie: 0x637037d6}, Size: 3}
+	stamp := customerkey.Stamp{Check: customerkey.Check{Salt: customerkey.Salt{1}, Value: [16]byte{2}}, Salt: customerkey.Salt{3}}
 	pairs := func(name, value string) []metadata.Pair { return []metadata.Pair{{Name: name, Value: value}} }
 	return []metadata.Item{
 		{Key: &metadata.Key{Name: "app", AccessKey: "AKapp", Secret: "secret-of-app", MayCreate: true, Created: at}},
@@ -93,6 +95,12 @@ func golden() []metadata.Item {
 		{Key: &metadata.Key{Name: "lender", Created: at, Further: []metadata.AccessKey{{
 			ID: "AK3", Created: at, Terms: metadata.Terms{Expires: at, Policy: "{ }", Original: "{}", ServiceAccount: true, Title: "t", Description: "d"},
 		}}}},
+		{Blobs: [][]metadata.Blob{{b}}, Object: &metadata.Object{
+			Key: "secret", Size: 3, ETag: "01000000000000000000000000000000", Modified: at, KeyCheck: stamp.Check, Parts: []metadata.Part{{Size: 3, MD5: sum, Customer: stamp}},
+		}},
+		{Blobs: [][]metadata.Blob{{b}}, Object: &metadata.Object{
+			Key: "secret in parts", Size: 3, ETag: "1-1", Modified: at, KeyCheck: stamp.Check, PartCount: 1, Parts: []metadata.Part{{Number: 1, Size: 3, MD5: sum, Customer: stamp}},
+		}},
 	}
 }
 
@@ -156,7 +164,7 @@ func TestTheFormatKnowsEveryFieldOfTheMetadata(t *testing.T) {
 	for value, want := range map[any]int{
 		(*metadata.NamedPolicy)(nil): 12, (*metadata.Group)(nil): 9,
 		(*metadata.Item)(nil): 9, (*metadata.Key)(nil): 24, (*metadata.AccessKey)(nil): 7, (*metadata.Bucket)(nil): 27, (*s3rules.CORSRule)(nil): 6, (*metadata.Target)(nil): 22, (*metadata.NotificationRule)(nil): 8,
-		(*metadata.Object)(nil): 16, (*metadata.Meta)(nil): 5, (*metadata.Part)(nil): 7, (*metadata.Lock)(nil): 2, (*s3rules.LifecycleRule)(nil): 14,
+		(*metadata.Object)(nil): 17, (*metadata.Meta)(nil): 5, (*metadata.Part)(nil): 8, (*metadata.Lock)(nil): 2, (*s3rules.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {
 			t.Errorf("%v has %d fields, and the format knows %d; add the new ones to it, and to the restore", kind, kind.NumField(), want)

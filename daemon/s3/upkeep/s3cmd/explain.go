@@ -108,6 +108,7 @@ func addQuestionFlags(cmd *cobra.Command, q *s3admin.Question) {
 	f.IntVar(&q.MaxKeys, "max-keys", 1000, "size of a listing's page")
 	f.StringVar(&q.ACL, "acl", "", "canned ACL that the request sets")
 	f.StringVar(&q.Encryption, "encryption", "", "server-side encryption that the request asks for, such as AES256")
+	f.BoolVar(&q.CustomerKey, "customer-key", false, "the request encrypts with the client's key (SSE-C)")
 	f.StringToStringVar(&q.Claims, "claim", nil, "claim of the token that began the session, as NAME=VALUE; may be repeated")
 	f.StringToStringVar(&q.Tags, "tag", nil, "tag that the request sets, as NAME=VALUE; may be repeated")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,8 @@ import (
 	"weedd/daemon/admin"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/access/signature"
+	"weedd/daemon/s3/data/customerkey"
+	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
 	"weedd/daemon/s3/upkeep/s3import"
 	"weedd/volume/base/textfile"
@@ -53,6 +56,7 @@ type importOptions struct {
 	dryRun, follow, finish, abort bool
 	compare, asIs, yes, list      bool
 	parallel                      int
+	customerKeys                  []string
 }
 
 func newImportCommand() *cobra.Command {
@@ -83,6 +87,7 @@ func newImportCommand() *cobra.Command {
 	f.StringVar(&o.ca, "ca", "", "PEM `file` with the CA certificates that verify the source (default: AWS_CA_BUNDLE, or the host's)")
 	f.StringVar(&o.region, "region", "", "`region` of the source (default: as for aws, or the one that the source names)")
 	f.StringVar(&o.keys, "keys", "", "`file` with a line BUCKET/KEY for each object that the source does not list")
+	f.StringArrayVar(&o.customerKeys, "customer-key", nil, "`BUCKET=FILE` with the keys, one on each line, with which applications have encrypted objects there (SSE-C); may be repeated")
 	f.BoolVar(&o.compare, "compare", false, "change no data, and check that weedd has all that the source has, also after the finish")
 	f.BoolVar(&o.dryRun, "dry-run", false, "change nothing, and report what would happen")
 	f.BoolVar(&o.follow, "follow", false, "keep copying what changes, until Ctrl-C")
@@ -113,7 +118,7 @@ func (o *importOptions) prepare(cmd *cobra.Command, address string, buckets []st
 	r.Server.Endpoint, r.Parallel = endpoint, o.parallel
 	r.CommandLine = func(words ...string) string { return o.cluster.CommandLine(cmd, words...) }
 	for _, name := range buckets {
-		r.Names = append(r.Names, strings.TrimSuffix(strings.TrimPrefix(name, "s3://"), "/"))
+		r.Names = append(r.Names, bucketNamed(name))
 	}
 	if o.abort || o.asIs {
 		return r, nil
@@ -126,6 +131,9 @@ func (o *importOptions) prepare(cmd *cobra.Command, address string, buckets []st
 			return nil, fmt.Errorf("--keys: %w", err)
 		}
 	}
+	if r.CustomerKeys, err = o.readCustomerKeys(endpoint); err != nil {
+		return nil, fmt.Errorf("--customer-key: %w", err)
+	}
 	r.RegionFrom = o.regionFrom(command.EnvOf(cmd.Context()))
 	r.Server, err = o.serverOptions(command.EnvOf(cmd.Context()), endpoint)
 	return r, err
@@ -137,6 +145,37 @@ func readNamedKeys(path string) (map[string][]string, error) {
 		return nil, err
 	}
 	return s3import.ReadKeys(bytes.NewReader(text))
+}
+
+// readCustomerKeys returns the keys of each bucket. No error quotes what follows a bucket's name, which may be a key that was
+// given by mistake.
+func (o *importOptions) readCustomerKeys(endpoint string) (map[string][]*customerkey.Key, error) {
+	if len(o.customerKeys) > 0 && !strings.HasPrefix(endpoint, "https://") {
+		return nil, errors.New("keys are sent only over TLS, so the source's URL must begin with https://")
+	}
+	byBucket := map[string][]*customerkey.Key{}
+	for _, given := range o.customerKeys {
+		bucket, path, _ := strings.Cut(given, "=")
+		bucket = bucketNamed(bucket)
+		if path == "" || metadata.CheckBucketName(bucket) != nil {
+			return nil, errors.New("give the name of a bucket and a file, as in --customer-key photos=photos.key")
+		}
+		file, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("the file for bucket %s cannot be read: %w", bucket, errors.Unwrap(err))
+		}
+		keys, err := customerkey.ParseFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		byBucket[bucket] = append(byBucket[bucket], keys...)
+	}
+	return byBucket, nil
+}
+
+// bucketNamed returns the name of a bucket that may be spelled as a URL.
+func bucketNamed(text string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(text, "s3://"), "/")
 }
 
 // regionFrom returns what names the source's region, if anything does.

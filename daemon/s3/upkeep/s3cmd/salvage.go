@@ -225,7 +225,7 @@ func (s *salvagedObject) copyTo(ctx context.Context, target salvage.Target, prog
 	})
 	progress.Add(left)
 	switch {
-	case errors.Is(err, admincall.ErrUnreadable):
+	case volume.IsAny(err, admincall.ErrUnreadable, salvage.ErrCustomerKey):
 		s.State, s.Error = salvageFailed, err.Error()
 	case errors.Is(err, volume.ErrNoSpace):
 		return fmt.Errorf("copy %s: %w; make room and repeat this, or copy to another disk with --dir", command.EscapeLine(s.Name()), err)

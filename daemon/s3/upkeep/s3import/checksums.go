@@ -53,6 +53,8 @@ func (s summer) sums() sums {
 // errChecksum ends a download before its last bytes, so that the master stores nothing.
 var errChecksum = &sourceError{error: errors.New("its bytes do not have the checksum that the source states")}
 
+var errReadsDiffer = &sourceError{error: errors.New("two reads of a part differ")}
+
 // expect has the download compute a checksum. If that must have a sum, the download fails with errChecksum for another.
 func (d *download) expect(algorithm string, sum []byte) error {
 	d.hash, d.wantedSum = checksum.Algorithm(algorithm).New(), sum
@@ -89,7 +91,7 @@ func (t *transfer) verifyChecksumOfParts(ctx context.Context, parts []part) erro
 				return err
 			}
 			if again.md5 != p.read.md5 {
-				return &sourceError{error: errors.New("two reads of a part differ")}
+				return errReadsDiffer
 			}
 			p.read = again
 		}

@@ -154,7 +154,7 @@ func (l *listingCheck) comparePage(ctx context.Context, entries []entry, byVersi
 		if err != nil {
 			return err
 		}
-		if !isSameObject(stored, &metadata.Object{ETag: unquoted(e.ETag), Size: e.Size, Modified: e.LastModified}) {
+		if !l.source.isSameObject(stored, &metadata.Object{ETag: unquoted(e.ETag), Size: e.Size, Modified: e.LastModified}) {
 			l.doubt(ctx, e.Key)
 		}
 	}
@@ -195,11 +195,11 @@ func (c *comparison) ask(ctx context.Context, q metadata.Query) (metadata.Answer
 }
 
 // isSameObject compares weedd's latest version of a key with the source's current object. Either may be nil.
-func isSameObject(stored, current *metadata.Object) bool {
+func (s *Source) isSameObject(stored, current *metadata.Object) bool {
 	if stored == nil || stored.DeleteMarker {
 		return current == nil
 	}
-	return current != nil && stored.ETag == current.ETag && stored.Size == current.Size && stored.Modified.Sub(current.Modified).Abs() < time.Second
+	return current != nil && s.hasETag(stored, current.ETag) && stored.Size == current.Size && stored.Modified.Sub(current.Modified).Abs() < time.Second
 }
 
 func (l *listingCheck) doubt(ctx context.Context, key string) {
@@ -226,7 +226,7 @@ func (l *listingCheck) settle(ctx context.Context, key string) error {
 		stored = &answer.Objects[0]
 	}
 	current, _, err := l.source.current(ctx, http.MethodHead, key)
-	if err == nil && isSameObject(stored, current) {
+	if err == nil && l.source.isSameObject(stored, current) {
 		return nil
 	}
 	isOpen := l.bucket.Import.IsOpen()

@@ -41,6 +41,9 @@ func (s samples) offer(o *metadata.Object) {
 	if o.DeleteMarker || isOld && o.SourceID == "" { // the source cannot be asked for it
 		return
 	}
+	if o.NeedsCustomerKey() { // no master may get its key
+		return
+	}
 	its := shape{
 		algorithm: o.Checksum.Algorithm, isComposite: o.Checksum.Composite, hasParts: o.PartCount > 0, isSealed: o.Sealed, isOld: isOld,
 		isEmpty: o.Size == 0, hasOddKey: signature.EscapePath(o.Key) != o.Key, headers: len(o.Meta.Headers), hasUserMetadata: len(o.Meta.User) > 0,

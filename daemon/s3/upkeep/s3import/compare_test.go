@@ -237,7 +237,7 @@ func TestWhatCannotComeDoesNotRefuseTheFinish(t *testing.T) {
 		l.put("cold", sourceVersion{refusal: "InvalidObjectState"})
 		l.put("latin \xe4", text(""))
 		l.put("much", sourceVersion{color: strings.Repeat("x", metadata.MaxUserMetadataSize)})
-		l.put("secret", sourceVersion{customerKey: true})
+		l.put("secret", sourceVersion{customerKey: unknownKey})
 		l.wantCheck(l.mustProve(), "second listing", Held, "apart from 4")
 		l.wantCheck(l.compare(), "samples", Held, "")
 		l.wantCheck(l.begin().EarlierChecks(Importing), "earlier runs", Differs, "4 versions")

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/admincall"
 )
@@ -20,20 +21,20 @@ import (
 const longTransfer = 4 << 20
 
 // isSame reports whether weedd's version is the listed one, leaving aside its tags and lock.
-func isSame(stored, listed *metadata.Object) bool {
+func (s *Source) isSame(stored, listed *metadata.Object) bool {
 	return compareOrder(stored, listed) == 0 && stored.DeleteMarker == listed.DeleteMarker &&
-		stored.ETag == listed.ETag && stored.Size == listed.Size && stored.Modified.Equal(listed.Modified)
+		s.hasETag(stored, listed.ETag) && stored.Size == listed.Size && stored.Modified.Equal(listed.Modified)
 }
 
 // bring makes weedd's version with the id of v the same as v. stored is that version, or nil.
 func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) (err error) {
-	if stored != nil && r.Bucket.Import.AddsOnly && !isSame(stored, &v.Object) { // before any bytes are read
+	if stored != nil && r.Bucket.Import.AddsOnly && !r.Source.isSame(stored, &v.Object) { // before any bytes are read
 		return s3error.New(s3error.ImportAddsOnly, "The source has replaced it.")
 	}
 	t := &transfer{run: r, version: v, condition: conditionOn(v, stored)}
 	if v.DeleteMarker {
 		return r.change(ctx, Counts{Copied: 1}, func() error {
-			_, err := r.Bucket.Write(ctx, t.target(), nil, nil)
+			_, err := r.Bucket.Write(ctx, t.target(), metadata.Content{}, nil)
 			return err
 		})
 	}
@@ -44,13 +45,15 @@ func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) (e
 	switch {
 	case stored == nil:
 		err = t.copy(ctx)
-	case !isSame(stored, &v.Object):
+	case !r.Source.isSame(stored, &v.Object):
 		err = r.unlock(ctx, *stored)
 		if err == nil {
 			err = t.copy(ctx)
 		}
 	case t.isDescribed && !haveSameDetails(stored.Meta, v.Meta):
-		err = r.change(ctx, Counts{Updated: 1}, func() error { return r.Bucket.Update(ctx, v.Object) })
+		updated := v.Object
+		updated.ETag = stored.ETag // which may be a disguise
+		err = r.change(ctx, Counts{Updated: 1}, func() error { return r.Bucket.Update(ctx, updated) })
 	}
 	if err == nil {
 		r.noteDetails(v)
@@ -98,18 +101,23 @@ type transfer struct {
 	condition    metadata.Condition
 	isDescribed  bool // its tags are known
 	lostChecksum bool
+	customerKey  *customerkey.Key // nil unless the source needs one for it
 }
 
 func (t *transfer) target() admincall.ImportedVersion {
 	return admincall.ImportedVersion{Object: t.Object, Condition: t.condition}
 }
 
-func (t *transfer) copy(ctx context.Context) (err error) {
+func (t *transfer) copy(ctx context.Context) error {
 	t.checkpoint()
 	sum, parts := parseETag(t.ETag)
+	header, err := t.findKey(ctx)
 	switch {
+	case err != nil:
 	case t.CountOnly:
 		t.count(Counts{CopiedBytes: t.Size})
+	case t.customerKey != nil:
+		err = t.copyEncrypted(ctx, header)
 	case parts > 0 || t.Size > metadata.MaxPutSize:
 		err = t.copyParts(ctx, sum, parts)
 	default:
@@ -187,7 +195,7 @@ func (t *transfer) writeWhole(ctx context.Context, sum *[md5.Size]byte, d *downl
 	if err := t.takeHeader(ctx, d.Header); err != nil {
 		return err
 	}
-	_, err := t.Bucket.Write(ctx, t.target(), sum, d)
+	_, err := t.Bucket.Write(ctx, t.target(), metadata.Content{MD5: *sum}, d)
 	return err
 }
 
@@ -216,6 +224,9 @@ func (t *transfer) send(ctx context.Context, of span, write func(*download) erro
 			return err
 		}
 		defer d.Body.Close()
+		if d.Request != nil && t.Source.keyOf(d.Response) != t.customerKey { // an empty part needs no request
+			return errChanged
+		}
 		var sent atomic.Int64
 		d.moved = func(n int64) {
 			sent.Add(n)

@@ -12,6 +12,7 @@ import (
 
 	"weedd/daemon/s3/api/objects"
 	"weedd/daemon/s3/api/s3request"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
 )
@@ -84,9 +85,7 @@ func (r *run) readTags(ctx context.Context, v *version) (tags []metadata.Pair, e
 
 // setMeta sets v.Meta from the headers of an answer, and its tags.
 func (r *run) setMeta(v *version, header http.Header, tags []metadata.Pair) error {
-	if header.Get("X-Amz-Server-Side-Encryption-Customer-Algorithm") != "" {
-		return errCustomerKey
-	}
+	v.needsCustomerKey = header.Get(customerkey.OfObject.Algorithm) != ""
 	v.isEncrypted = header.Get(s3request.EncryptionHeader) != ""
 	v.isOpaque = hasOpaqueETag(header) && !strings.Contains(v.ETag, "-")
 	v.Meta, v.otherHeaders = objects.MetaOfAnswer(header), r.Source.otherHeaders(header)

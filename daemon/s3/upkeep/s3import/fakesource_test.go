@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"weedd/daemon/s3/api/s3request"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
 )
@@ -44,7 +45,7 @@ type sourceVersion struct {
 	class       string
 	listedSize  int64  // in place of the true one
 	refusal     string // the code with which reads fail
-	customerKey bool
+	customerKey *customerkey.Key
 	crc         string // in place of the true one, also for its parts
 	more        http.Header
 }
@@ -231,8 +232,10 @@ func (f *fakeSource) read(w *httptest.ResponseRecorder, r *http.Request) {
 		fmt.Fprint(w, "</TagSet></Tagging>")
 	case query.Has("retention"), query.Has("legal-hold"):
 		refuse(w, 404, "NoSuchObjectLockConfiguration", "")
-	case v.customerKey:
-		refuse(w, 400, "InvalidRequest", "The object was stored using a form of Server Side Encryption.")
+	case (v.customerKey == nil) != (r.Header.Get(customerkey.OfObject.Key) == ""):
+		refuse(w, 400, "InvalidRequest", "The object was stored using another form of Server Side Encryption.")
+	case v.customerKey != nil && v.customerKey.MD5() != r.Header.Get(customerkey.OfObject.MD5):
+		refuse(w, 403, "AccessDenied", "")
 	case v.refusal != "":
 		refuse(w, 403, v.refusal, "")
 	default:
@@ -281,7 +284,7 @@ func (v *sourceVersion) header() http.Header {
 	if v.kms {
 		header.Set("X-Amz-Server-Side-Encryption", "aws:kms")
 	}
-	if v.customerKey {
+	if v.customerKey != nil {
 		header.Set("X-Amz-Server-Side-Encryption-Customer-Algorithm", "AES256")
 	}
 	return header

@@ -36,6 +36,7 @@ const (
 	OtherLatest     Kind = "other-latest"
 	OtherParts      Kind = "other-parts"
 	OtherETag       Kind = "other-etag"
+	DisguisedETag   Kind = "disguised-etag"
 	OtherChecksum   Kind = "other-checksum"
 	OtherHeaders    Kind = "other-headers"
 )
@@ -55,7 +56,7 @@ const (
 
 // isOfCopying reports whether only the pass that copies a version finds the kind.
 func (k Kind) isOfCopying() bool {
-	return k == OtherParts || k == OtherETag || k == OtherChecksum || k == OtherHeaders
+	return k == OtherParts || k == OtherETag || k == DisguisedETag || k == OtherChecksum || k == OtherHeaders
 }
 
 // counts returns what n findings add to the counts.
@@ -73,7 +74,7 @@ const refusesSSE = "Uploads that ask for SSE-S3 get 501 until encryption is on."
 
 var explanations = map[Kind]string{
 	Unstorable:  "These do not come, because they are beyond a limit of weedd. An older version may show in their place.",
-	CustomerKey: "These do not come, because only their application has their encryption key (SSE-C). An older version may show in their place.",
+	CustomerKey: "These do not come, because their encryption key (SSE-C) is missing. Give it with --customer-key BUCKET=FILE. An older version may show in their place.",
 	Archived:    "These do not come, because they are in an archive. Restore them at the source, and import again.",
 	Kept:        "These stay as they are, because an import only adds to a bucket that was restored or recovered.",
 
@@ -89,6 +90,7 @@ var explanations = map[Kind]string{
 	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one. Write them again at the source.",
 	OtherParts:      "These keep their ETags, but get other parts and lose a checksum of parts. Each was read twice to verify it.",
 	OtherETag:       "These came as the source returned them twice, but their ETags are not their MD5s. They may be damaged at the source.",
+	DisguisedETag:   "These are encrypted with a key of their application, and get another ETag, since theirs would let a guess at their bytes be tested. Give --customer-key in every run.",
 	OtherChecksum:   "These come without their checksum, because it does not follow from their bytes.",
 	OtherHeaders:    "These have headers that weedd does not keep, or returns in another spelling.",
 

@@ -12,6 +12,7 @@ import (
 
 	"weedd/daemon/admin"
 	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
@@ -21,13 +22,14 @@ import (
 
 // Import brings buckets of one source. Its methods are called one at a time.
 type Import struct {
-	Server     s3client.Options // without a bucket
-	Store      admincall.Client
-	Names      []string                       // of the buckets; none for all
-	Parallel   int                            // as in Pass
-	Found      func(bucket string, f Finding) // may be nil
-	Keys       map[string][]string            // by bucket, as in Pass
-	RegionFrom string                         // what has named the region of Server, such as AWS_REGION
+	Server       s3client.Options // without a bucket
+	Store        admincall.Client
+	Names        []string                       // of the buckets; none for all
+	Parallel     int                            // as in Pass
+	Found        func(bucket string, f Finding) // may be nil
+	Keys         map[string][]string            // by bucket, as in Pass
+	CustomerKeys map[string][]*customerkey.Key  // by bucket; Server must use TLS
+	RegionFrom   string                         // what has named the region of Server, such as AWS_REGION
 	// CommandLine returns a command of weedd for this cluster, for advice.
 	CommandLine func(words ...string) string
 
@@ -266,6 +268,7 @@ func (m *Import) openSource(ctx context.Context, b *Bucket) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	source.customerKeys = m.CustomerKeys[b.Name]
 	if err := source.identify(ctx, b.Finished); err != nil {
 		source.Close()
 		return nil, err

@@ -22,10 +22,11 @@ type version struct {
 	header http.Header // its headers and user metadata; nil unless the listing has them
 	tags   string      // as in x-amz-tagging; known only if header is not nil
 
-	otherHeaders string // that weedd drops or recodes; known with its Meta
-	isEncrypted  bool   // by the source; known with its Meta
-	isOpaque     bool   // its ETag only looks like an MD5; known with its Meta
-	isMisplaced  bool   // it is called the latest, but is not the first of its key, as after racing writes at SeaweedFS
+	otherHeaders     string // that weedd drops or recodes; known with its Meta
+	isEncrypted      bool   // by the source; known with its Meta
+	isOpaque         bool   // its ETag only looks like an MD5; known with its Meta
+	needsCustomerKey bool   // to be read; known with its Meta
+	isMisplaced      bool   // it is called the latest, but is not the first of its key, as after racing writes at SeaweedFS
 }
 
 // hasID reports whether a version has an id of its own, so that its bytes never change. The null version has none, nor

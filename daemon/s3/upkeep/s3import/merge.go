@@ -105,7 +105,7 @@ func (m *merge) take(ctx context.Context, v *version) (err error) {
 			m.strays.listedLate(stored)
 		}
 	}
-	if err != nil || stored != nil && v.DeleteMarker && isSame(stored, &v.Object) {
+	if err != nil || stored != nil && v.DeleteMarker && m.Source.isSame(stored, &v.Object) {
 		return err
 	}
 	// weedd may have the null version at another place than the source has listed, so the merge has not met it.

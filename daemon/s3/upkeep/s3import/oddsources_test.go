@@ -149,7 +149,7 @@ func TestChecksumThatWasImportedOnTrustIsNotServedOrIsFound(t *testing.T) {
 			v := l.put(key, text("dog"))
 			o := metadata.Object{Key: key, Size: 3, ETag: v.etag, Modified: v.modified, Checksum: metadata.Checksum{Algorithm: "CRC32", Composite: composite, Sum: []byte("nope")}}
 			o.Meta.Headers = []metadata.Pair{{Name: "Content-Type", Value: "image/png"}}
-			_, err := l.bucket.Write(t.Context(), admincall.ImportedVersion{Object: o}, nil, strings.NewReader("dog"))
+			_, err := l.bucket.Write(t.Context(), admincall.ImportedVersion{Object: o}, metadata.Content{}, strings.NewReader("dog"))
 			l.must(err)
 		}
 		write("copy", true)

@@ -65,7 +65,7 @@ func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count 
 			t.count(Counts{CopiedBytes: p.size})
 			return nil
 		}
-		err := t.writePart(ctx, u, number, p, nil)
+		err := t.writePart(ctx, u, number, p, [md5.Size]byte{})
 		if errors.Is(err, errChecksum) {
 			t.count(Counts{CopiedBytes: p.size}) // which verifyPart takes back
 			return t.verifyPart(ctx, u, number, p)
@@ -143,13 +143,13 @@ func forEachPart(ctx context.Context, parts []part, do func(ctx context.Context,
 	return group.Wait()
 }
 
-// writePart stores a part, and notes its sums. Its MD5 must be want, unless this is nil.
-func (t *transfer) writePart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part, want *[md5.Size]byte) error {
+// writePart stores a part, and notes its sums. Its MD5 must be want, unless this is zero.
+func (t *transfer) writePart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part, want [md5.Size]byte) error {
 	return t.send(ctx, p.span, func(d *download) (err error) {
 		if err := d.expect(t.algorithmOf(p), p.checksum.Sum); err != nil {
 			return err
 		}
-		p.read.md5, err = u.WritePart(ctx, number, p.size, p.checksum, want, d)
+		p.read.md5, err = u.WritePart(ctx, number, p.size, metadata.Content{MD5: want, Checksum: p.checksum}, d)
 		if err == nil && d.hash != nil {
 			p.read.checksum = d.hash.Sum(nil)
 		}
@@ -168,7 +168,7 @@ func (t *transfer) verifyPart(ctx context.Context, u *admincall.ImportedUpload, 
 		p.checksum = metadata.Checksum{}
 	}
 	t.count(Counts{CopiedBytes: -p.size})
-	return t.writePart(ctx, u, number, p, &again.md5)
+	return t.writePart(ctx, u, number, p, again.md5)
 }
 
 func (t *transfer) algorithmOf(p *part) string {

@@ -163,7 +163,7 @@ func TestWhatDoesNotComeOrDiffersIsReported(t *testing.T) {
 			l.put(strings.Repeat("k", metadata.MaxKeyLength+1), text(""))
 			l.put("latin \xe4", text(""))
 			l.put("much metadata", sourceVersion{color: strings.Repeat("x", metadata.MaxUserMetadataSize)})
-			l.put("secret", sourceVersion{customerKey: true})
+			l.put("secret", sourceVersion{customerKey: unknownKey})
 			want := map[Kind]int64{OtherClass: 1, EncodedMetadata: 1, Unstorable: 4, CustomerKey: 1}
 			dry := Pass{Source: l.source, CountOnly: true, Thorough: true, Parallel: 4}
 			result, err := dry.Run(t.Context())

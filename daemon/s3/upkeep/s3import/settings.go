@@ -287,11 +287,11 @@ func (s *settings) takeWebsite(change metadata.UpdateBucket) error {
 }
 
 func (s *settings) takeEncryption(document []byte) (bool, error) {
-	if s.ActiveKey.IsZero() {
+	change, err := buckets.Encryption.Parse(document, &s.Bucket)
+	if err != nil && s.ActiveKey.IsZero() {
 		s.note("The source encrypts this bucket, but weedd would store it unencrypted. %s %s Do that before the import.", refusesSSE, reason(metadata.ErrEncryptionOff()))
 		return false, nil
 	}
-	change, err := buckets.Encryption.Parse(document, &s.Bucket)
 	if err != nil {
 		return false, err
 	}

@@ -7,10 +7,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync/atomic"
 	"time"
 
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/targets/s3client"
 )
@@ -25,6 +25,8 @@ type Source struct {
 	// hasDamage says that a version has stayed unreadable while the source worked. Then others get little patience.
 	hasDamage atomic.Bool
 	usual     http.Header // of its answer about the bucket, so none of these belongs to an object
+
+	customerKeys []*customerkey.Key // with which its objects may be encrypted
 }
 
 // OpenSource sends no request yet. Without a bucket it is for the list of buckets. The caller must call Close.
@@ -154,10 +156,7 @@ type sourceError struct {
 
 func (e *sourceError) Unwrap() error { return e.error }
 
-var (
-	errChanged     = &sourceError{error: errors.New("the source now has another object than it has listed")}
-	errCustomerKey = &sourceError{error: errors.New("it is encrypted with a key of its application")}
-)
+var errChanged = &sourceError{error: errors.New("the source now has another object than it has listed")}
 
 // outcome returns the error of a request as a *sourceError. For nil it notes that the source has answered.
 func (s *Source) outcome(err error) error {
@@ -204,7 +203,7 @@ func (e *sourceError) kind() Kind {
 	switch {
 	case e == errChanged, isMissing(e), isMarker(e):
 		return Changed
-	case e == errCustomerKey, refusal.Status == http.StatusBadRequest && strings.Contains(strings.ToLower(refusal.Message), "encrypt"): // S3 has no code for it
+	case e == errNoCustomerKey, e == errWrongCustomerKey, asksForKey(http.MethodGet, e):
 		return CustomerKey
 	}
 	return Failed

@@ -16,8 +16,8 @@ import (
 // open asks for a version, with further names and values for the query. It fails with errChanged unless the answer is
 // about the version as it was listed. So all answers for one version fit together. The caller closes the body.
 func (s *Source) open(ctx context.Context, method string, o *metadata.Object, header http.Header, query ...string) (*http.Response, error) {
-	resp, err := s.client.Send(ctx, s3client.Request{Method: method, Key: o.Key, Query: versionQuery(o, query...), Header: header})
-	if err = s.outcome(err); err != nil {
+	resp, err := s.sendWithKeys(ctx, s3client.Request{Method: method, Key: o.Key, Query: versionQuery(o, query...), Header: header})
+	if err != nil {
 		return nil, s.ofVersion(err)
 	}
 	modified, dateErr := http.ParseTime(resp.Header.Get("Last-Modified"))
@@ -47,7 +47,7 @@ func (s *Source) head(ctx context.Context, method string, o *metadata.Object, qu
 
 // current returns the object that the source serves for a key, or nil if it has none, and the headers of that answer.
 func (s *Source) current(ctx context.Context, method, key string) (*metadata.Object, http.Header, error) {
-	resp, err := s.Send(ctx, s3client.Request{Method: method, Key: key})
+	resp, err := fetch(ctx, func() (*http.Response, error) { return s.sendWithKeys(ctx, s3client.Request{Method: method, Key: key}) })
 	switch refusal := refusalOf(err); {
 	case isMissing(err), isMarker(err):
 		return nil, refusal.Header, nil
