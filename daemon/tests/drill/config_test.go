@@ -72,9 +72,13 @@ func (h *host) configure() config.Config {
 	add("roles = [%s]\ncluster_key = %q", strings.Join(roles, ", "), filepath.Join(w.dir, "cluster.key"))
 	add("[gossip]\njoin = [%s]", strings.Join(join, ", "))
 	add("[limits]\nfile_size = \"%dB\"\nstop = %q\nlane = %t", s.blobSize(), stopLimit, h.reloads%2 == 0)
+	add("[access]")
+	if s.secrets {
+		add("proxies = [%q]", clientIP)
+	}
 	if s.guards {
 		key := filepath.Join(w.dir, "token.key")
-		add("[access]\nwrite_key = %q\nread_key = %[1]q\nloopback = false", key)
+		add("write_key = %q\nread_key = %[1]q\nloopback = false", key)
 		add("allow = [%q, %q]\nadmin = [%[2]q]\nmonitor = [%[2]q]", clientIP, operatorIP)
 	}
 	if m != nil { // the rest are the defaults of such a host

@@ -37,7 +37,7 @@ func draw(seed uint64) story {
 	s = addSmallDisks(seed, addTeamSteps(seed, addS3(seed, s)))
 	s = limitOpenFiles(seed, addPairs(seed, addTargets(seed, addEncryption(seed, addAddresses(seed, s)))))
 	s = useDefaultGrowth(seed, addSecretChanges(seed, addRotations(seed, addSiteLosses(seed, addBackupDamage(seed, addKeyLoss(seed, s))))))
-	return useLongBlobs(seed, addSlowDisks(seed, s))
+	return useLongBlobs(seed, addSlowDisks(seed, addCustomerKeys(seed, s)))
 }
 
 // firstHardDiskSeed is the first seed that may draw slow disks everywhere, or a machine that survives two.

@@ -125,7 +125,7 @@ func (p place) readAll(check string, bodies *objects) {
 			continue
 		}
 		r := p.send(s3Request{method: http.MethodGet, path: versionPath(v)}, s3error.NoSuchVersion)
-		if isExpired := p.bucket == lifecycleBucket && r.code() == s3error.NoSuchVersion; !isExpired && (!r.ok() || !bytes.Equal(r.body, bodies.body(v.etag))) {
+		if isExpired := p.bucket == lifecycleBucket && r.code() == s3error.NoSuchVersion; !isExpired && (!r.ok() || !bytes.Equal(r.body, bodies.plainBytes(p.bucket, v.key, v.etag))) {
 			p.c.w.fail(check, "%s of %s has %d wrong bytes: %s", v, p.bucket, len(r.body), r)
 		}
 	}

@@ -312,7 +312,7 @@ func (w *world) readBucketAnywhere(bucket string, as credentials) error {
 		if err != nil {
 			return err
 		}
-		if r.ok() && !bytes.Equal(r.body, w.objects.body(r.etag())) {
+		if r.ok() && !bytes.Equal(r.body, w.objects.plainBytes(bucket, v.key, r.etag())) {
 			w.fail(checkObjects, "%s of %s has %d wrong bytes: %s", v, bucket, len(r.body), r)
 		}
 	}
@@ -326,7 +326,7 @@ func (w *world) checkBlobRedundancy(view cluster.View) {
 	for _, item := range items {
 		var offset int64
 		for _, blob := range slices.Concat(item.Blobs...) {
-			want := contentOf(w.objects.body(item.Object.ETag)[offset:][:blob.Size])
+			want := contentOf(w.objects.storedBytes(item.Object)[offset:][:blob.Size])
 			if err := disks.redundancy(blob.ID, want, entries[blob.ID.Volume]); err != nil {
 				w.fail(checkStatus, "the cluster is whole, and the blob %s of %s is not safe: %v", blob.ID, item.Object.Key, err)
 			}
@@ -359,7 +359,10 @@ func (w *world) checkS3Rest() {
 	isResealed := w.resealAll()
 	w.abortUploads("")
 	if w.site != nil {
-		w.team.replica.abortUploads()
+		w.team.at(replicaBucket).abortUploads()
+	}
+	if w.shape.secrets && w.team.wasPrepared {
+		w.team.at(secretBucket).abortUploads()
 	}
 	if report, _ := w.runS3Check(); w.objects.everForgot && (report.Spared.Blobs > 0 || w.shape.team) { // lifecycle waits for it too
 		w.runS3Check("--sweep")

@@ -140,10 +140,9 @@ func (f *replicaFeature) uploadPart(p place, q s3Request) (etag string, complete
 }
 
 // abortUploads removes those that faults have left open.
-func (f *replicaFeature) abortUploads() {
+func (p place) abortUploads() {
 	var l listing
-	p := f.at(f.w.team.gateway())
-	f.w.must(xml.Unmarshal(p.mustSend(s3Request{method: http.MethodGet, path: "?uploads"}).body, &l))
+	p.c.w.must(xml.Unmarshal(p.mustSend(s3Request{method: http.MethodGet, path: "?uploads"}).body, &l))
 	for _, u := range l.Upload {
 		p.mustSend(s3Request{method: http.MethodDelete, path: escape(u.Key) + "?uploadId=" + u.UploadId})
 	}

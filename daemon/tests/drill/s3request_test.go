@@ -42,6 +42,7 @@ type s3Request struct {
 	body         []byte
 	as           credentials   // zero for appKey
 	pause        time.Duration // before the last bytes of the body
+	lacksKey     bool          // although it is for a secret
 	breaksOff    bool          // instead of sending them
 }
 
@@ -115,6 +116,7 @@ func (s s3Sender) send(gateway string, q s3Request) (r s3Response) {
 	for name, value := range q.header {
 		request.Header.Set(name, value)
 	}
+	bringKey(q, request.Header)
 	if as := cmp.Or(q.as, appKey); as != noKey {
 		signature.Signer{AccessKey: as.accessKey, Secret: as.secret}.Sign(request, s.now())
 	}

@@ -57,6 +57,9 @@ func newTeam(w *world) *team {
 	if w.shape.team {
 		t.features = []feature{newVersionFeature(w), t.locks, t.lifecycle, newQuotaFeature(w), newPolicyFeature(w)}
 	}
+	if w.shape.secrets {
+		t.features = append(t.features, &secretFeature{w: w, acked: map[secret]time.Time{}})
+	}
 	if w.shape.site != "" {
 		t.replica = &replicaFeature{w: w}
 		t.features = append(t.features, t.replica)

@@ -50,6 +50,7 @@ type shape struct {
 	names       bool   // each host has the setting name
 	tried       bool   // the cluster for the last backup is tried out before the restore
 	sealed      bool   // encryption is on from the start
+	secrets     bool   // some objects are encrypted with keys of their clients
 	events      bool   // all buckets notify a webhook
 	protocol    uint   // that the hosts speak until they are upgraded; 0 is this build's
 	site        string // the hosts of a second cluster, which has a replica and a mirror; "" for none
@@ -81,6 +82,7 @@ func (s *shape) flags() *flag.FlagSet {
 	f.BoolVar(&s.names, "names", false, "")
 	f.BoolVar(&s.tried, "tried", false, "")
 	f.BoolVar(&s.sealed, "sealed", false, "")
+	f.BoolVar(&s.secrets, "secrets", false, "")
 	f.BoolVar(&s.events, "events", false, "")
 	f.UintVar(&s.protocol, "protocol", 0, "")
 	f.StringVar(&s.site, "site", "", "")
