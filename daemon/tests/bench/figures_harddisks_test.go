@@ -153,7 +153,7 @@ func transferOnHardDisks(ctx context.Context, b *testing.B, d *hardDisks, with p
 	measure("uploads", uploads, *hardTurn)
 	d.dropCaches()
 	downloads := c.readLane(http.MethodGet, packsPrefix, 1, backupObject)
-	downloads.object, downloads.head = uploads.object, newObjectSigner(http.MethodGet, packsPrefix, 0, time.Now()).head // each one once
+	downloads.object, downloads.head = uploads.object, newObjectSigner(http.MethodGet, packsPrefix, 0, nil, time.Now()).head // each one once
 	downloads.limit, downloads.finite = uploads.count.Load(), true
 	measure("downloads", downloads, 2**hardTurn)
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -24,6 +25,8 @@ type process struct {
 	testkit.Node
 	files string // directory that is served, of a peer that takes no uploads
 	tls   bool   // its public ports have serverCert
+
+	amzHeader http.Header // that the requests of new lanes for objects get; the names must sort after x-amz-date
 }
 
 // url returns the beginning of the URLs at one of the server's addresses.

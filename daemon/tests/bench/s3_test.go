@@ -22,7 +22,7 @@ func TestObjectSigner(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.FixedZone("east", 8*3600))
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPut} {
-		req, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(newObjectSigner(method, "prefix", 7, now).head(nil, 1234))))
+		req, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(newObjectSigner(method, "prefix", 7, nil, now).head(nil, 1234))))
 		if err != nil {
 			t.Fatal(err)
 		}

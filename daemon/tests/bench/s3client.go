@@ -13,7 +13,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -50,17 +52,23 @@ type objectSigner struct {
 	headers        string // the head between its path and the signature
 }
 
-func newObjectSigner(method, prefix string, size int, now time.Time) *objectSigner {
-	const signed, payload = "host;x-amz-content-sha256;x-amz-date", "UNSIGNED-PAYLOAD"
+func newObjectSigner(method, prefix string, size int, more http.Header, now time.Time) *objectSigner {
+	const payload = "UNSIGNED-PAYLOAD"
+	signed, moreCanonical, moreLines := "host;x-amz-content-sha256;x-amz-date", "", ""
+	for _, name := range slices.Sorted(maps.Keys(more)) {
+		signed += ";" + strings.ToLower(name)
+		moreCanonical += strings.ToLower(name) + ":" + more.Get(name) + "\n"
+		moreLines += name + ": " + more.Get(name) + "\r\n"
+	}
 	stamp := now.UTC().Format("20060102T150405Z")
 	scope := stamp[:8] + "/us-east-1/s3/aws4_request"
 	s := &objectSigner{method: method, prefix: "/" + s3Bucket + "/" + prefix, key: []byte("AWS4" + s3Signer.Secret)}
 	for word := range strings.SplitSeq(scope, "/") {
 		s.key = hmacSHA256(s.key, []byte(word))
 	}
-	s.canonical = fmt.Sprintf("\n\nhost:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n\n%s\n%[2]s", s3Host, payload, stamp, signed)
+	s.canonical = fmt.Sprintf("\n\nhost:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n%s\n%s\n%[2]s", s3Host, payload, stamp, moreCanonical, signed)
 	s.toSign = "AWS4-HMAC-SHA256\n" + stamp + "\n" + scope + "\n"
-	s.headers = fmt.Sprintf(" HTTP/1.1\r\nHost: %s\r\nUser-Agent: bench\r\nX-Amz-Content-Sha256: %s\r\nX-Amz-Date: %s\r\n", s3Host, payload, stamp)
+	s.headers = fmt.Sprintf(" HTTP/1.1\r\nHost: %s\r\nUser-Agent: bench\r\nX-Amz-Content-Sha256: %s\r\nX-Amz-Date: %s\r\n%s", s3Host, payload, stamp, moreLines)
 	if method == http.MethodPut {
 		s.headers += fmt.Sprintf("Content-Length: %d\r\n", size)
 	}
@@ -105,13 +113,13 @@ func stamp(object []byte, i int64) []byte {
 func (c cluster) putLane(prefix string, size int) *lane {
 	return &lane{
 		addrs: c.s3Addrs(), tls: c[0].tls, body: content(size), object: func(i int64) int64 { return i },
-		head: newObjectSigner(http.MethodPut, prefix, size, time.Now()).head,
+		head: newObjectSigner(http.MethodPut, prefix, size, c[0].amzHeader, time.Now()).head,
 	}
 }
 
 // readLane reads the first n objects in no order. Its requests are signed ahead of time.
 func (c cluster) readLane(method, prefix string, n, size int) *lane {
-	s := newObjectSigner(method, prefix, 0, time.Now())
+	s := newObjectSigner(method, prefix, 0, c[0].amzHeader, time.Now())
 	requests := make([][]byte, n)
 	for i := range requests {
 		requests[i] = s.head(nil, int64(i))

@@ -15,8 +15,8 @@ import (
 )
 
 var (
-	sealedRounds = flag.Int("sealed-rounds", 9, "rounds of BenchmarkEncryption")
-	sealedTurn   = flag.Duration("sealed-turn", time.Second, "how long each store works in a round of BenchmarkEncryption")
+	sealedRounds = flag.Int("sealed-rounds", 9, "rounds of BenchmarkEncryption and BenchmarkCustomerKey")
+	sealedTurn   = flag.Duration("sealed-turn", time.Second, "how long each side works in such a round")
 )
 
 // s3Work is one kind of request for objects.
@@ -85,7 +85,7 @@ func newSide(b *testing.B, n *benchNode, w s3Work) *side {
 	c := cluster{&n.process}
 	l := c.putLane(fmt.Sprint("write", w.size), w.size)
 	if method, _, _ := strings.Cut(w.name, " "); method != http.MethodPut {
-		folder, objects := fmt.Sprint("read", w.size), max(2, min(1000, 64*mib/w.size))
+		folder, objects := fmt.Sprint("read", w.size, "-", len(n.amzHeader)), max(2, min(1000, 64*mib/w.size))
 		must(b, c.storeObjects(b.Context(), b.Logf, folder, w.size, objects))
 		l = c.readLane(method, folder, objects, w.size)
 	}

@@ -65,11 +65,15 @@ func startMinIO(t *testing.T, program, host, accessKey, secret string, env ...st
 	data := t.TempDir()
 	minio := &testkit.Process{
 		Command: []string{program, "server", data, "--address", host + ":9000"}, LogFile: filepath.Join(t.TempDir(), "minio.log"),
-		Env: append(env, "HOME="+t.TempDir(), "MINIO_ROOT_USER="+accessKey, "MINIO_ROOT_PASSWORD="+secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off"),
+		Env: append(env, minIOEnvironment(t, accessKey, secret)...),
 	}
 	minio.Start(t)
 	testkit.Await(t, "MinIO is ready", func() error { return getOK("http://" + host + ":9000/minio/health/cluster") })
 	return data
+}
+
+func minIOEnvironment(t *testing.T, accessKey, secret string) []string {
+	return []string{"HOME=" + t.TempDir(), "MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off"}
 }
 
 // TestMoving follows MOVING.md from each kind of server into three masters with TLS and encryption. An application writes

@@ -42,9 +42,12 @@ var s3Programs = []s3Program{
 	{"restic", "restic", "command -v restic", scriptIn("restic.sh")},
 	{"s3cmd", "s3cmd", "command -v s3cmd", scriptIn("s3cmd.sh")},
 	{"mc", "MinIO's mc and curl", "mc --version | grep -i minio && command -v curl", withReceiver(scriptIn("mc.sh"))}, // Midnight Commander has the same name
+	{"a key of the client", "aws, rclone and MinIO's mc", threeClientsInstalled, scriptIn("customer-key.sh")},
 	{"events", "MinIO's mc and Python", "mc --version | grep -i minio && command -v python3", withReceiver(eventsScript)},
 	{"OpenTofu", "OpenTofu 1.10 or newer", `tofu version | grep -E '^OpenTofu v(1\.[1-9][0-9]|[2-9])'`, scriptIn("tofu.sh")},
 }
+
+const threeClientsInstalled = "command -v aws && command -v rclone && mc --version | grep -i minio"
 
 func scriptIn(name string) func(*testing.T, *s3Cluster) string {
 	return func(t *testing.T, _ *s3Cluster) string {
