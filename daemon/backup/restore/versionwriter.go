@@ -149,7 +149,7 @@ func isAbove(present, saved *metadata.Object) bool {
 
 // isCopy reports whether present, which may be nil, differs from saved only in its time, id and lock.
 func isCopy(present, saved *metadata.Object) bool {
-	if present == nil || present.ETag != saved.ETag || present.Size != saved.Size {
+	if present == nil || present.ETag != saved.ETag || present.Size != saved.Size || present.KeyCheck != saved.KeyCheck {
 		return false
 	}
 	a, b := present.Meta, saved.Meta

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/customerkey"
@@ -71,7 +72,7 @@ func (l *lab) upload(name string, k aKey, parts ...string) (line, document strin
 		sum := base64.StdEncoding.EncodeToString(crcOf(part))
 		stored := l.ann.secure(fmt.Sprintf("PUT %s?uploadId=%s&partNumber=%d", name, created.UploadId, i+1), part, k.with("X-Amz-Checksum-Crc32: "+sum)...)
 		stored.is(200).has(k.confirmed()...).has("X-Amz-Checksum-Crc32: " + sum)
-		document += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag><ChecksumCRC32>%s</ChecksumCRC32></Part>", i+1, stored.Header()["ETag"][0], sum)
+		document += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag><ChecksumCRC32>%s</ChecksumCRC32></Part>", i+1, etagIn(stored.Header()), sum)
 	}
 	line, document = "POST "+name+"?uploadId="+created.UploadId, "<CompleteMultipartUpload>"+document+"</CompleteMultipartUpload>"
 	l.ann.secure(line, document).is(200).lacks("Checksum")
@@ -158,6 +159,24 @@ func TestFormsAndLinksBringAKey(t *testing.T) {
 	l.ann.secure("GET k?"+query.Encode(), "").is(200, "of a form")
 }
 
+func TestALinkThatSignsTheAlgorithmTakesAnyKey(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	follow := func(method, query string, signed, added []string) reply {
+		r := l.anonymous.request(method+" https://localhost:9000/bucket/k"+query, "", signed...)
+		l.ann.signer.Presign(r, time.Now(), time.Hour)
+		return l.anonymous.send(method+" "+r.URL.String(), "", append(added, signed...)...)
+	}
+	algorithm, key := keyA.with()[:1], keyA.with()[1:]
+	follow("PUT", "", algorithm, key).is(200).has(keyA.confirmed()...)
+	follow("GET", "", algorithm, key).is(200)
+	follow("GET", "?x-amz-server-side-encryption-customer-algorithm=AES256", nil, key).is(200)
+	follow("GET", "", algorithm, keyB.with()[1:]).fails(s3error.AccessDenied, "another key")
+	follow("PUT", "", algorithm, nil).fails(s3error.InvalidArgument)
+	follow("PUT", "", nil, keyA.with()).fails(s3error.AccessDenied, "must be signed", "customer-algorithm")
+	follow("PUT", "", nil, key).fails(s3error.AccessDenied, "must be signed", "customer-key")
+}
+
 func TestEachRangeOfAnObjectInPartsIsRight(t *testing.T) {
 	t.Parallel()
 	l, r := newLab(t), rand.New(rand.NewPCG(1, 2))
@@ -229,7 +248,7 @@ func TestNoCommandHasADigestOfThePlainBytes(t *testing.T) {
 	first := l.ann.secure("PUT k", text, keyA.with("X-Amz-Checksum-Crc32: "+base64.StdEncoding.EncodeToString(crcOf(text)))...).is(200)
 	again := l.ann.secure("PUT k", text, keyA.with()...).is(200)
 	copied := l.ann.secure("PUT copy", "", keyA.with(append(keyA.copyOf("k"), "X-Amz-Checksum-Algorithm: CRC32")...)...).is(200).lacks("Checksum")
-	if etag := again.Header()["ETag"][0]; etag == first.Header()["ETag"][0] || strings.Contains(copied.Body.String(), strings.Trim(etag, `"`)) {
+	if etag := etagIn(again.Header()); etag == etagIn(first.Header()) || strings.Contains(copied.Body.String(), strings.Trim(etag, `"`)) {
 		t.Error("the same bytes got the same cipher text")
 	}
 	line, document := l.upload("parts", keyA, text)
@@ -291,10 +310,14 @@ func TestARewindNeedsNoKey(t *testing.T) {
 	inRewindLab(t, func(t *testing.T, l *rewindLab) {
 		l.ann.secure("PUT whole", "bytes", keyA.with()...).is(200)
 		l.upload("parts", keyB, "a part")
+		l.ann.secure("PUT empty", "", keyA.with()...).is(200)
 		then := mark()
 		l.remove("whole")
+		l.ann.secure("PUT empty", "", keyB.with()...).is(200)
 		l.ann.secure("PUT parts", "plain").is(200)
-		l.ann.rewind("POST", then).is(t, "whole undelete", "parts replace")
+		l.ann.rewind("POST", then).is(t, "empty replace", "whole undelete", "parts replace")
+		l.ann.rewind("POST", then).is(t)
+		l.wantBytes("empty", keyA, "")
 		l.wantBytes("whole", keyA, "bytes")
 		l.wantBytes("parts", keyB, "a part")
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weedd/daemon/s3/api/s3error"
+	"weedd/daemon/s3/data/customerkey"
 )
 
 const (
@@ -186,7 +187,7 @@ func parseHeaderNames(list string) []string {
 // addTexts4 adds to c the strings that the client may have signed, one for each canonical request. It
 // refuses a request with a header that must be signed and is not.
 func (r request) addTexts4(c *Claim, signed []string, payload string) (*Claim, error) {
-	if unsigned := strings.Join(unsignedHeaders(r.Header, signed), ", "); unsigned != "" {
+	if unsigned := strings.Join(r.unsignedHeaders(signed), ", "); unsigned != "" {
 		return nil, s3error.New(s3error.AccessDenied, "The request has headers that must be signed, but are not: %.200s.", unsigned).With(headersNotSigned, unsigned)
 	}
 	requests := canonicalRequests(r.Request, r.query, signed, payload)
@@ -209,14 +210,14 @@ func UnsignedHeaders(refusal error) []string {
 }
 
 // unsignedHeaders returns the headers that must be signed and are not, in lower case.
-func unsignedHeaders(header http.Header, signed []string) (unsigned []string) {
+func (r request) unsignedHeaders(signed []string) (unsigned []string) {
 	var room [64]byte
-	for name := range header {
+	for name := range r.Header {
 		if !isAmz(name) || strings.EqualFold(name, payloadHeader) { // the payload's hash is signed on a line of its own
 			continue
 		}
 		lower := appendLower(room[:0], name)
-		if _, found := slices.BinarySearch(signed, string(lower)); !found {
+		if _, found := slices.BinarySearch(signed, string(lower)); !found && !r.leavesOpen(name) {
 			unsigned = append(unsigned, string(lower))
 		}
 	}
@@ -225,6 +226,17 @@ func unsignedHeaders(header http.Header, signed []string) (unsigned []string) {
 		unsigned = append(unsigned, "host")
 	}
 	return unsigned
+}
+
+// leavesOpen reports whether a header is a client's key or its MD5, and r names their algorithm, which must be signed.
+// So an application can sign a URL without knowing the key of its user, as at Amazon.
+func (r request) leavesOpen(name string) bool {
+	for _, h := range []customerkey.Headers{customerkey.OfObject, customerkey.OfSource} {
+		if name == h.Key || name == h.MD5 {
+			return r.merged.Get(h.Algorithm) != ""
+		}
+	}
+	return false
 }
 
 // appendLower appends the name of a header, which is ASCII, in lower case.

@@ -42,6 +42,9 @@ func (w *rewinder) isCopyOf(a, b *metadata.Object) (bool, error) {
 	if err := cmp.Or(firstErr, secondErr); err != nil {
 		return false, err
 	}
+	if first.Object.KeyCheck != second.Object.KeyCheck { // empty objects have one ETag, whatever their key
+		return false, nil
+	}
 	return reflect.DeepEqual(w.metaOf(first.Object), w.metaOf(second.Object)), nil
 }
 

@@ -73,6 +73,7 @@ func TestNoTwoPartsShareAStreamAndNoTwoObjectsACheck(t *testing.T) {
 
 func TestAKeyCannotBePrinted(t *testing.T) {
 	key := New([Size]byte([]byte(strings.Repeat("S", Size))))
+	//lint:ignore SA9005 the test is that nothing can be marshaled
 	asJSON, _ := json.Marshal(key)
 	if text := fmt.Sprintf("%v %+v %#v %s", key, *key, *key, asJSON); strings.Contains(text, "SS") || strings.Contains(text, "83 83") || strings.Contains(text, "0x53,") {
 		t.Error(text)
