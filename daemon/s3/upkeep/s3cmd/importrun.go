@@ -57,10 +57,8 @@ func (r *importRun) run(c *admin.Cluster) error {
 	if len(r.Buckets) == 0 && (r.abort || r.asIs) {
 		return fmt.Errorf("no bucket is being imported from %s; weedd status shows the unfinished imports", r.Server.Endpoint)
 	}
-	for name := range r.Keys {
-		if len(r.Names) == 0 && !slices.ContainsFunc(r.Buckets, func(b *s3import.Bucket) bool { return b.Name == name }) {
-			return command.UsageError("--keys: the source has no bucket %s; each line must have the form BUCKET/KEY", name)
-		}
+	if err := r.checkNamesOfBuckets(); err != nil {
+		return err
 	}
 	if r.finish {
 		if err := r.Recall(ctx); err != nil {
@@ -86,6 +84,24 @@ func (r *importRun) run(c *admin.Cluster) error {
 		r.report.Error = err.Error()
 	}
 	return cmp.Or(r.print(r.cmd, r.report, r.report.text()+r.nextStep()), err)
+}
+
+// checkNamesOfBuckets refuses keys for a bucket that the source lacks. A run for some buckets may bring those of others.
+func (r *importRun) checkNamesOfBuckets() error {
+	isUnknown := func(name string) bool {
+		return len(r.Names) == 0 && !slices.ContainsFunc(r.Buckets, func(b *s3import.Bucket) bool { return b.Name == name })
+	}
+	for name := range r.Keys {
+		if isUnknown(name) {
+			return command.UsageError("--keys: the source has no bucket %s; each line must have the form BUCKET/KEY", name)
+		}
+	}
+	for name := range r.CustomerKeys {
+		if isUnknown(name) {
+			return command.UsageError("--customer-key: the source has no bucket %s", name)
+		}
+	}
+	return nil
 }
 
 func (r *importRun) work(ctx context.Context) error {
@@ -338,6 +354,9 @@ func (r *importRun) nextStep() string {
 		if r.cmd.Flags().Changed(flag) {
 			words = append(words, "--"+flag, r.cmd.Flag(flag).Value.String())
 		}
+	}
+	for _, given := range r.customerKeys {
+		words = append(words, "--customer-key", given)
 	}
 	words = append(words, r.userWords()...)
 	if r.dryRun {

@@ -120,6 +120,9 @@ func (m *Import) compare(ctx context.Context, b *Bucket, usage *usage) ([]Check,
 	if err != nil {
 		return checks, fmt.Errorf("list weedd's bucket: %w", err)
 	}
+	if stored.hasCustomerKeys && len(source.customerKeys) == 0 && b.Count(CustomerKey) > 0 && bucket.Import.IsOpen() {
+		return checks, errKeysForgotten
+	}
 	stored.keys, stored.versions = max(stored.keys+b.Left, second.listed.keys), max(stored.versions+b.Left, second.listed.versions)
 	return append(checks, usage.check(b, stored), c.checkSamples(ctx, samples)), nil
 }
@@ -135,6 +138,7 @@ func (c *comparison) readStored(ctx context.Context) (count census, chosen sampl
 	err := walkStored(ctx, c.bucket, func(o *metadata.Object) {
 		if !c.isOfClient(o) {
 			count.add(o.Key, o.Modified)
+			count.hasCustomerKeys = count.hasCustomerKeys || o.NeedsCustomerKey()
 			chosen.offer(o)
 		}
 	})

@@ -16,6 +16,8 @@ type census struct {
 	keys, versions int64
 	lastKey        string
 	hasNewer       bool
+
+	hasCustomerKeys bool
 }
 
 func (c *census) add(key string, modified time.Time) {

@@ -75,7 +75,7 @@ func (c *comparison) checkSamples(ctx context.Context, chosen samples) Check {
 	check.Detail = "the bytes, checksums and headers of " + volume.Count(compared, "version")
 	check.End(nil)
 	if compared == 0 {
-		check.Outcome, check.Detail = NotRun, "the bucket is empty, or its samples have changed at the source"
+		check.Outcome, check.Detail = NotRun, "the bucket is empty, has only objects with SSE-C, or its samples have changed at the source"
 	}
 	return check
 }

@@ -26,6 +26,9 @@ var (
 	errWrongCustomerKey = &sourceError{error: errors.New("it is encrypted with another key than those that --customer-key gives for its bucket")}
 )
 
+// errKeysForgotten keeps a finish from leaving out, for good, what an earlier run could have brought.
+var errKeysForgotten = errors.New("an earlier run had --customer-key for this bucket, and some versions need it; give it again")
+
 // asksForKey reports whether the source may have refused a read because it brought no key. S3 has no code for that, and the
 // answer to a HEAD has no words.
 func asksForKey(method string, err error) bool {

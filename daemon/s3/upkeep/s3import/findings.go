@@ -90,7 +90,7 @@ var explanations = map[Kind]string{
 	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one. Write them again at the source.",
 	OtherParts:      "These keep their ETags, but get other parts and lose a checksum of parts. Each was read twice to verify it.",
 	OtherETag:       "These came as the source returned them twice, but their ETags are not their MD5s. They may be damaged at the source.",
-	DisguisedETag:   "These are encrypted with a key of their application, and get another ETag, since theirs would let a guess at their bytes be tested. Give --customer-key in every run.",
+	DisguisedETag:   "These are encrypted with a key of their application, and get another ETag, since theirs might let a guess at their bytes be tested. Give --customer-key in every run.",
 	OtherChecksum:   "These come without their checksum, because it does not follow from their bytes.",
 	OtherHeaders:    "These have headers that weedd does not keep, or returns in another spelling.",
 

@@ -42,7 +42,7 @@ func (s *settings) markNotes(stored *admincall.ImportedBucket) []Note {
 		mark = "The bucket gets this mark, unless a master has 0.5.0."
 	}
 	notes := []Note{{markTopic, mark + " With it, keys lose their leading slashes, and ACLs are ignored. A replica needs its own mark. " +
-		"Unlike MinIO, weedd refuses an empty versionId, SSE-KMS, a legal hold without PutObjectLegalHold, x-amz-* headers other than ACLs and fields of forms that are not signed, and unsigned links with response-* other than for an attachment."}}
+		"Unlike MinIO, weedd refuses an empty versionId, SSE-KMS while its encryption is off, a legal hold without PutObjectLegalHold, x-amz-* headers other than ACLs and fields of forms that are not signed, and unsigned links with response-* other than for an attachment."}}
 	switch {
 	case len(s.CORS) > 0:
 	case s.NamedOriginsOnly:

@@ -19,6 +19,15 @@ if weedd s3 import "$OLD" --customer-key secrets=aws.key >report; then
   exit 1
 fi
 grep 'rclone/large.*another key' report
+grep -e '--customer-key .*secrets=aws.key.* --finish' report
+if weedd s3 import "$OLD" --finish --yes >report; then
+  exit 1
+fi
+grep 'an earlier run had --customer-key' report
+if weedd s3 import "$OLD" --customer-key typo=aws.key 2>report; then
+  exit 1
+fi
+grep 'no bucket typo' report
 weedd s3 import "$OLD" --customer-key secrets=aws.key --customer-key secrets=rclone.key --finish --yes
 weedd s3 import "$OLD" --customer-key secrets=aws.key --customer-key secrets=rclone.key --compare
 owner=$(weedd s3 key access list | awk -v id="$AWS_ACCESS_KEY_ID" '$2 == id { print $1 }')
