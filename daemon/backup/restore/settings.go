@@ -311,7 +311,7 @@ func (r *settingsRestore) changeSettings(ctx context.Context, ref metadata.Bucke
 	return nil
 }
 
-// changeEncryption sets a bucket's encryption, unless chosen is nil. A store without a key refuses that.
+// changeEncryption sets a bucket's encryption, unless chosen is nil. A store without a key takes only its block of SSE-C.
 func (r *settingsRestore) changeEncryption(ctx context.Context, ref metadata.BucketRef, chosen *metadata.BucketEncryption) error {
 	if chosen == nil {
 		return nil
@@ -321,5 +321,8 @@ func (r *settingsRestore) changeEncryption(ctx context.Context, ref metadata.Buc
 		return err
 	}
 	r.report.Problems = append(r.report.Problems, fmt.Sprintf("bucket %s lacks the backup's encryption setting, because encryption is off in this store", ref.Name))
+	if chosen.BlocksCustomerKeys() && !chosen.OnlyBlocks() {
+		return r.changeEncryption(ctx, ref, &metadata.BucketEncryption{Blocked: chosen.Blocked})
+	}
 	return nil
 }

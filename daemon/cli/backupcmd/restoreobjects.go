@@ -91,7 +91,7 @@ func extractObject(cmd *cobra.Command, source *restore.Source, url string, opt r
 // writeObject writes an object to opt.output. It needs only the encryption keys of that version.
 func writeObject(cmd *cobra.Command, s *restore.ObjectSelection, o *backup.Object, opt restoreOptions) error {
 	if o.NeedsCustomerKey() {
-		return fmt.Errorf("%s is encrypted with a key of its client (SSE-C); restore it without -o, and download it with that key", o.URL())
+		return errors.New("it is encrypted with a key of its client (SSE-C); restore it without -o, and download it with that key")
 	}
 	var needed s3backup.KeySet
 	needed.AddBlobs(o.Blobs...)

@@ -57,7 +57,7 @@ func TestEncryptedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
 		h.c.AddS3Key("first")
 		h.c.Encrypt(daemontest.KeyA, daemontest.KeyB)
 		h.s3("PUT", "/photos?encryption", "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm>"+
-			"</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>")
+			"</ApplyServerSideEncryptionByDefault><BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>")
 		large := numbered(2<<20 + 70_000)
 		h.putInParts("/photos/large", large)
 		want, both, onlyB := h.state(), keyFile(t, daemontest.KeyA, daemontest.KeyB), keyFile(t, daemontest.KeyB)
@@ -101,6 +101,9 @@ func TestEncryptedObjectsReturnOnlyWithTheirKeys(t *testing.T) {
 		h.rebuild(s3BackupSettings)
 		h.c.AwaitMetadata()
 		h.restore(3, "--decrypt"+both, "restored 3 objects", "bucket photos lacks the backup's encryption setting")
+		if _, setting := h.s3("GET", "/photos?encryption", ""); !strings.Contains(setting, "SSE-C") || strings.Contains(setting, "AES256") {
+			t.Errorf("a store without encryption has the setting %s", setting)
+		}
 		h.wantObject("/photos/large", large)
 		if s := h.summary(); len(s.KeysInUse) > 0 {
 			t.Errorf("a store without encryption uses %v", s.KeysInUse)
