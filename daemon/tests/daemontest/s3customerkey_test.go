@@ -173,7 +173,7 @@ func TestAMirrorGetsNoObjectWithAClientsKey(t *testing.T) {
 		s.here.restartBehindProxy()
 		s.here.putSecrets()
 		s.awaitRejection("no mirror can get it")
-		s.at(s.here, 1, "weedd s3 target compare far", "whole", "parts")
+		s.at(s.here, 1, "weedd s3 target compare far", "whole", "parts", "weedd s3 target list")
 	})
 }
 

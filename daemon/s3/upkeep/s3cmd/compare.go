@@ -85,6 +85,8 @@ func (o *compareOptions) run(cmd *cobra.Command, c *admin.Cluster, name string) 
 		return nil
 	case found.Target.Paused != "":
 		return fmt.Errorf("%s, and is paused; this sends what it lacks, and overwrites what clients have changed at a mirror:\n  %s", lacks, o.cluster.CommandLine(cmd, "s3", "target", "resume", name))
+	case found.Target.Rejected > 0 && !o.heal:
+		return fmt.Errorf("%s, and cannot take %d of those in its backlog; this says why:\n  %s", lacks, found.Target.Rejected, o.cluster.CommandLine(cmd, "s3", "target", "list"))
 	case !o.heal:
 		return fmt.Errorf("%s, with a backlog of %d; this sends what it lacks:\n  %s",
 			lacks, found.Target.Backlog, o.cluster.CommandLine(cmd, "s3", "target", "compare", name, "--heal"))
