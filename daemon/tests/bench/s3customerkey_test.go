@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -14,13 +13,10 @@ import (
 
 // BenchmarkCustomerKey compares large transfers that bring a client's key with plain ones, at one node with TLS.
 func BenchmarkCustomerKey(b *testing.B) {
-	dir := scratchDir(b, b.TempDir())
-	must(b, writeCertificate(dir))
-	n := newBenchNode(b, dir, s3StoreAt("127.0.24.9"), nil)
-	n.tls, n.Env = true, append(n.Env, "WEEDD_TLS_CERT="+filepath.Join(dir, certFile), "WEEDD_TLS_KEY="+filepath.Join(dir, keyFile))
-	n.Process.Start(b)
-	must(b, n.addKey(b.Context(), "bench", s3Signer))
-	must(b, cluster{&n.process}.createBucket(b.Context()))
+	c, err := startCluster(b.Context(), weeddProgram(b), scratchDir(b, b.TempDir()), node{masters: 1, sync: "group", s3: true, tls: true})
+	b.Cleanup(func() { must(b, c.stop()) })
+	must(b, err)
+	n := c[0]
 	key := http.Header{}
 	customerkey.New([customerkey.Size]byte{1}).Send(key)
 	for _, w := range s3Works[len(s3Works)-2:] {

@@ -39,7 +39,7 @@ func BenchmarkEncryption(b *testing.B) {
 	sealed := newSealedNode(b, "127.0.24.8")
 	for _, w := range s3Works {
 		b.Run(w.name, func(b *testing.B) {
-			sides := []*side{newSide(b, plain, w), newSide(b, sealed, w)}
+			sides := []*side{newSide(b, &plain.process, w), newSide(b, &sealed.process, w)}
 			for round := range *sealedRounds {
 				sides[round%2].work(b, w)
 				sides[1-round%2].work(b, w)
@@ -75,14 +75,14 @@ func (p *process) useEncryption(b *testing.B) {
 
 // side is one store's part in a comparison.
 type side struct {
-	node         *benchNode
+	node         *process
 	lanes        []*lane
 	rates, costs []float64 // for each round: requests a second, and the node's microseconds for each
 }
 
 // newSide stores what a work reads, and waits until the node is quiet.
-func newSide(b *testing.B, n *benchNode, w s3Work) *side {
-	c := cluster{&n.process}
+func newSide(b *testing.B, n *process, w s3Work) *side {
+	c := cluster{n}
 	l := c.putLane(fmt.Sprint("write", w.size), w.size)
 	if method, _, _ := strings.Cut(w.name, " "); method != http.MethodPut {
 		folder, objects := fmt.Sprint("read", w.size, "-", len(n.amzHeader)), max(2, min(1000, 64*mib/w.size))
@@ -94,11 +94,14 @@ func newSide(b *testing.B, n *benchNode, w s3Work) *side {
 }
 
 func (s *side) work(b *testing.B, w s3Work) {
-	before := s.node.cpu()
+	before, err := s.node.CPU()
+	must(b, err)
 	res, err := drive(b.Context(), s.lanes, w.connections, http.StatusOK, *sealedTurn, 0)
 	must(b, err)
+	after, err := s.node.CPU()
+	must(b, err)
 	s.rates = append(s.rates, res.PerSecond())
-	s.costs = append(s.costs, float64((s.node.cpu()-before).Microseconds())/float64(res.Count()))
+	s.costs = append(s.costs, float64((after-before).Microseconds())/float64(res.Count()))
 }
 
 func ratiosOf(values, bases []float64) (ratios []float64) {
