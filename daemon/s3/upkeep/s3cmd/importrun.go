@@ -274,9 +274,12 @@ func (r *importRun) askAndFinish(ctx context.Context) error {
 		r.updateReport()
 		fmt.Fprintln(r.cmd.ErrOrStderr(), r.report.text())
 		action := "finish " + volume.Count(len(r.Pending()), "bucket") + " for good"
-		if r.asIs {
+		switch keyless := r.countKeyless(); {
+		case r.asIs:
 			action += ", without what has not been copied yet"
-		} else if r.report.failedChecks() != nil {
+		case keyless > 0:
+			action += ", without " + volume.Count(keyless, "version") + " whose --customer-key is missing"
+		case r.report.failedChecks() != nil:
 			action += ", although a check differs"
 		}
 		if command.Consent(r.cmd, false, action) != nil {
@@ -293,6 +296,14 @@ func (r *importRun) askAndFinish(ctx context.Context) error {
 		}
 	}
 	return r.Finish(ctx)
+}
+
+// countKeyless counts the versions of unfinished buckets that have not come for lack of their client's key.
+func (r *importRun) countKeyless() (n int64) {
+	for _, b := range r.Pending() {
+		n += b.Count(s3import.CustomerKey)
+	}
+	return n
 }
 
 func (r *importRun) abortAll(ctx context.Context) error {
@@ -359,6 +370,10 @@ func (r *importRun) nextStep() string {
 		words = append(words, "--customer-key", given)
 	}
 	words = append(words, r.userWords()...)
+	if n := r.countKeyless(); n > 0 && !r.dryRun {
+		return fmt.Sprintf("\nThe buckets take no writes yet, and lack %s with SSE-C. Repeat this command with --customer-key BUCKET=FILE. This would finish without them:\n  %s\n",
+			volume.Count(n, "version"), r.cluster.CommandLine(r.cmd, append(words, "--finish")...))
+	}
 	if r.dryRun {
 		return fmt.Sprintf("\nThis dry run has changed no object, setting or key. At the end, writers will have to pause for about %v. This copies while they go on:\n  %s\n",
 			r.LastPass(), r.cluster.CommandLine(r.cmd, append(words, "--follow")...))

@@ -36,11 +36,14 @@ func asksForKey(method string, err error) bool {
 	return refusal.Status == http.StatusBadRequest && (method == http.MethodHead || strings.Contains(strings.ToLower(refusal.Message), "encrypt"))
 }
 
-// sendWithKeys makes one attempt to read an object. It tries the keys only after a refusal without one. So the key in the
+// sendWithKeys makes one attempt to read an object. It tries the keys only if the answer without one asks for a key. So the key in the
 // request of a success is needed, whatever the answer says.
 func (s *Source) sendWithKeys(ctx context.Context, request s3client.Request) (*http.Response, error) {
 	resp, keyless := s.client.Send(ctx, request)
-	if !asksForKey(request.Method, keyless) {
+	switch {
+	case keyless == nil && resp.Header[customerkey.OfObject.Algorithm] != nil: // MinIO serves a folder's marker without its key
+		resp.Body.Close()
+	case !asksForKey(request.Method, keyless):
 		return resp, s.outcome(keyless)
 	}
 	for _, key := range s.customerKeys {
@@ -54,7 +57,7 @@ func (s *Source) sendWithKeys(ctx context.Context, request s3client.Request) (*h
 		}
 	}
 	switch {
-	case request.Method == http.MethodHead: // the caller asks again with a GET
+	case request.Method == http.MethodHead && keyless != nil: // the caller asks again with a GET
 		return nil, s.outcome(keyless)
 	case len(s.customerKeys) == 0:
 		return nil, errNoCustomerKey
@@ -69,6 +72,17 @@ func (s *Source) keyOf(resp *http.Response) *customerkey.Key {
 		return s.customerKeys[i]
 	}
 	return nil
+}
+
+// etagOf returns the ETag of an answer as the source lists it. For a folder's marker with a key, MinIO answers with the
+// encrypted ETag, and lists only its end.
+func (s *Source) etagOf(resp *http.Response) string {
+	const encrypted, listed = 96, 32
+	etag := unquoted(resp.Header.Get("Etag"))
+	if len(etag) == encrypted && s.keyOf(resp) != nil {
+		return etag[encrypted-listed:]
+	}
+	return etag
 }
 
 // disguised returns the ETag that weedd keeps in place of one that may be a digest of the plain bytes.

@@ -74,7 +74,7 @@ const refusesSSE = "Uploads that ask for SSE-S3 get 501 until encryption is on."
 
 var explanations = map[Kind]string{
 	Unstorable:  "These do not come, because they are beyond a limit of weedd. An older version may show in their place.",
-	CustomerKey: "These do not come, because their encryption key (SSE-C) is missing. Give it with --customer-key BUCKET=FILE. An older version may show in their place.",
+	CustomerKey: "These do not come, because their encryption key (SSE-C) is missing. Before the finish, give it with --customer-key BUCKET=FILE; after it, copy them with a client of S3. An older version may show in their place.",
 	Archived:    "These do not come, because they are in an archive. Restore them at the source, and import again.",
 	Kept:        "These stay as they are, because an import only adds to a bucket that was restored or recovered.",
 
@@ -90,7 +90,7 @@ var explanations = map[Kind]string{
 	OtherLatest:     "The source serves these as current, although it lists a newer version. weedd serves the newer one. Write them again at the source.",
 	OtherParts:      "These keep their ETags, but get other parts and lose a checksum of parts. Each was read twice to verify it.",
 	OtherETag:       "These came as the source returned them twice, but their ETags are not their MD5s. They may be damaged at the source.",
-	DisguisedETag:   "These are encrypted with a key of their application, and get another ETag, since theirs might let a guess at their bytes be tested. Give --customer-key in every run.",
+	DisguisedETag:   "These are encrypted with a key of their application, and get another ETag, since theirs is their MD5 or they come in other parts. Give --customer-key in every run.",
 	OtherChecksum:   "These come without their checksum, because it does not follow from their bytes.",
 	OtherHeaders:    "These have headers that weedd does not keep, or returns in another spelling.",
 

@@ -287,7 +287,9 @@ func (s *settings) takeWebsite(change metadata.UpdateBucket) error {
 }
 
 func (s *settings) takeEncryption(document []byte) (bool, error) {
-	change, err := buckets.Encryption.Parse(document, &s.Bucket)
+	marked := s.Bucket
+	marked.LikeMinIO = s.isMinIO // so aws:kms stands for the store's key
+	change, err := buckets.Encryption.Parse(document, &marked)
 	if err != nil && s.ActiveKey.IsZero() {
 		s.note("The source encrypts this bucket, but weedd would store it unencrypted. %s %s Do that before the import.", refusesSSE, reason(metadata.ErrEncryptionOff()))
 		return false, nil

@@ -117,6 +117,10 @@ func TestEachSettingComesOrGetsANote(t *testing.T) {
 		},
 		"encryption":        {answers{"encryption": encrypted, "active key": "yes"}, metadata.Bucket{Encryption: metadata.BucketEncryption{Algorithm: "AES256"}}, nil},
 		"encryption is off": {answers{"encryption": encrypted}, metadata.Bucket{}, []string{"unencrypted"}},
+		"a KMS": {
+			answers{"encryption": strings.Replace(encrypted, "AES256", "aws:kms", 1), "active key": "yes"},
+			metadata.Bucket{Encryption: metadata.BucketEncryption{Algorithm: "AES256"}}, nil,
+		},
 		"what never comes": {
 			answers{
 				"notification": "<NotificationConfiguration><QueueConfiguration><Queue>q</Queue></QueueConfiguration></NotificationConfiguration>",

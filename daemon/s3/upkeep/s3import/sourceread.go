@@ -22,7 +22,7 @@ func (s *Source) open(ctx context.Context, method string, o *metadata.Object, he
 	}
 	modified, dateErr := http.ParseTime(resp.Header.Get("Last-Modified"))
 	isRewritten := !hasID(o) && dateErr == nil && modified.Sub(o.Modified).Abs() >= time.Second
-	if isRewritten || unquoted(resp.Header.Get("Etag")) != o.ETag {
+	if isRewritten || s.etagOf(resp) != o.ETag {
 		resp.Body.Close()
 		return nil, errChanged
 	}
@@ -58,7 +58,7 @@ func (s *Source) current(ctx context.Context, method, key string) (*metadata.Obj
 	}
 	resp.Body.Close()
 	modified, _ := http.ParseTime(resp.Header.Get("Last-Modified")) // without a time it equals no version
-	return &metadata.Object{Key: key, ETag: unquoted(resp.Header.Get("Etag")), Size: resp.ContentLength, Modified: modified}, resp.Header, nil
+	return &metadata.Object{Key: key, ETag: s.etagOf(resp), Size: resp.ContentLength, Modified: modified}, resp.Header, nil
 }
 
 // span is some bytes of a version.

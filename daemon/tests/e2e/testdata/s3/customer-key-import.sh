@@ -13,12 +13,18 @@ aws --endpoint-url "$OLD" s3 mb s3://secrets
 aws --endpoint-url "$OLD" s3api put-bucket-versioning --bucket secrets --versioning-configuration Status=Enabled
 aws --endpoint-url "$OLD" s3 cp --recursive "${withKey[@]}" "$TREE" s3://secrets/aws
 aws --endpoint-url "$OLD" s3 cp "$TREE/small" s3://secrets/plain
+aws --endpoint-url "$OLD" s3api put-object --bucket secrets --key folder/ --sse-customer-algorithm AES256 --sse-customer-key fileb://aws.key
 env -u AWS_CA_BUNDLE rclone --s3-endpoint "$OLD" copy "$TREE" :s3:secrets/rclone
 
+if weedd s3 import "$OLD" --finish 2>report </dev/null; then
+  exit 1
+fi
+grep 'for good, without 9 versions whose --customer-key is missing' report
 if weedd s3 import "$OLD" --customer-key secrets=aws.key >report; then
   exit 1
 fi
 grep 'rclone/large.*another key' report
+grep 'lack 3 versions with SSE-C' report
 grep -e '--customer-key .*secrets=aws.key.* --finish' report
 if weedd s3 import "$OLD" --finish --yes >report; then
   exit 1
@@ -39,6 +45,7 @@ mc mirror --enc-c "secure/secrets/=$(od -An -v -tx1 aws.key | tr -d ' \n')" secu
 for copy in by-*; do
   diff -r "$TREE" "$copy"
 done
+aws --endpoint-url "$SECURE" s3api head-object --bucket secrets --key folder/ --sse-customer-algorithm AES256 --sse-customer-key fileb://aws.key
 mc cat secure/secrets/plain | cmp - "$TREE/small"
 if mc cat secure/secrets/aws/small; then
   exit 1
