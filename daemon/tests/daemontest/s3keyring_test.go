@@ -304,6 +304,7 @@ func TestTheGuideToEncryptionWorksAsPrinted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	page, _, _ = bytes.Cut(page, []byte("## With the client's key")) // that needs aws, so the end-to-end tests have it
 	file := filepath.Join(t.TempDir(), "s3-encryption.key")
 	var script string
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, -1) {
