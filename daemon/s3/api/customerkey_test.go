@@ -323,6 +323,26 @@ func TestARewindNeedsNoKey(t *testing.T) {
 	})
 }
 
+func TestInABucketLikeMinIOAFoldersMarkerIgnoresKeys(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.ann.secure("PUT plain/", "").is(200)
+	l.ann.secure("PUT secret/", "", keyA.with()...).is(200)
+	l.ann.secure("PUT full/", "bytes", keyA.with()...).is(200)
+	l.ann.secure("GET plain/", "", keyA.with()...).fails(s3error.InvalidRequest)
+	l.ann.secure("GET secret/", "").fails(s3error.InvalidRequest)
+	l.command(metadata.Command{Bucket: theBucket, UpdateBucket: &metadata.UpdateBucket{LikeMinIO: new(true)}})
+	for _, name := range []string{"plain/", "secret/"} {
+		for _, k := range []aKey{"", keyA, keyB} {
+			l.wantBytes(name, k, "")
+			l.ann.secure("PUT copy", "", keyB.with(k.copyOf(name)...)...).is(200)
+			l.wantBytes("copy", keyB, "")
+		}
+	}
+	l.ann.secure("GET full/", "").fails(s3error.InvalidRequest)
+	l.ann.secure("GET copy", "").fails(s3error.InvalidRequest)
+}
+
 func TestInABucketLikeMinIOKMSMeansTheStoresKey(t *testing.T) {
 	t.Parallel()
 	l, kms := newLab(t), []string{sse + "aws:kms", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id: my-key"}

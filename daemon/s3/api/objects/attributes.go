@@ -27,7 +27,7 @@ func (h *Handlers) GetAttributes(w http.ResponseWriter, r *s3request.Request) er
 	if err != nil {
 		return err
 	}
-	if err := checkKeyOfObject(key, answer.Object); err != nil {
+	if err := checkKeyOfObject(key, answer); err != nil {
 		return err
 	}
 	unchanged, err := checkReadConditions(r.HTTP.Header, "", answer.Object)

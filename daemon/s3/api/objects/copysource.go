@@ -80,7 +80,7 @@ func (h *Handlers) askSource(r *s3request.Request, source copySource, only *meta
 	if expected := r.Header("X-Amz-Source-Expected-Bucket-Owner"); expected != "" && expected != answer.Bucket.Owner {
 		return answer, s3error.New(s3error.AccessDenied, "The source's bucket does not belong to the owner in x-amz-source-expected-bucket-owner.")
 	}
-	if err := checkKeyOfObject(source.customerKey, answer.Object); err != nil {
+	if err := checkKeyOfObject(source.customerKey, answer); err != nil {
 		return answer, err
 	}
 	unchanged, err := checkReadConditions(r.HTTP.Header, sourcePrefix, answer.Object)

@@ -4,6 +4,7 @@ import (
 	"crypto/cipher"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 
 	"weedd/daemon/s3/access/policy"
@@ -30,9 +31,11 @@ func (h *Handlers) keyToWrite(r *s3request.Request, b *metadata.Bucket, name str
 	return key, err
 }
 
-// checkKeyOfObject refuses a key that does not decrypt o, the lack of one that o needs, and one that it does not need.
-func checkKeyOfObject(key *customerkey.Key, o *metadata.Object) error {
-	switch {
+// checkKeyOfObject refuses a key that does not decrypt the object of an answer, the lack of one that it needs, and a needless one.
+func checkKeyOfObject(key *customerkey.Key, answer metadata.Answer) error {
+	switch o := answer.Object; {
+	case answer.Bucket.LikeMinIO && o.Size == 0 && strings.HasSuffix(o.Key, "/"): // mc reads the markers of folders with any key, or none
+		return nil
 	case key == nil && o.NeedsCustomerKey():
 		return s3error.New(s3error.InvalidRequest, "The object is encrypted with a key of its client (SSE-C). Only a request that brings this key can read it.")
 	case key == nil:

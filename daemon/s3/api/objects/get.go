@@ -33,7 +33,7 @@ func (h *Handlers) Get(w http.ResponseWriter, r *s3request.Request) error {
 	if resized && answer.Object.NeedsCustomerKey() {
 		return errNeedsKey(answer.Object, "it cannot be resized")
 	}
-	if err := checkKeyOfObject(get.customerKey, answer.Object); err != nil {
+	if err := checkKeyOfObject(get.customerKey, answer); err != nil {
 		return err
 	}
 	lifecycle.SetExpiration(w.Header(), answer.Object.Expires)

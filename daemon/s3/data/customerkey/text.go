@@ -56,8 +56,11 @@ func ParseFile(file []byte) (keys []*Key, _ error) {
 		return []*Key{New([Size]byte(file))}, nil
 	}
 	text, err := textfile.Decode(file)
-	if err != nil {
-		return nil, fmt.Errorf("it has %d bytes, and not the %d of a key; %w", len(file), Size, err)
+	switch {
+	case err != nil && len(file) <= Size+len("\r\n"):
+		return nil, fmt.Errorf("it has %d bytes, and not the %d of a key", len(file), Size)
+	case err != nil:
+		return nil, fmt.Errorf("it has %d bytes, and not the %d of a key; if it is text: %w", len(file), Size, err)
 	}
 	for i, line := range strings.Split(string(text), "\n") {
 		trimmed := strings.TrimSpace(line)

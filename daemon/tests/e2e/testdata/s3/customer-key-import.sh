@@ -46,6 +46,8 @@ for copy in by-*; do
   diff -r "$TREE" "$copy"
 done
 aws --endpoint-url "$SECURE" s3api head-object --bucket secrets --key folder/ --sse-customer-algorithm AES256 --sse-customer-key fileb://aws.key
+mc mb secure/secrets/aws/plain-folder/
+mc mirror --enc-c "secure/secrets/=$(od -An -v -tx1 aws.key | tr -d ' \n')" secure/secrets/aws with-folder
 mc cat secure/secrets/plain | cmp - "$TREE/small"
 if mc cat secure/secrets/aws/small; then
   exit 1
