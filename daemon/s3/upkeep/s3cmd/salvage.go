@@ -25,6 +25,8 @@ import (
 // salvageCaveats is in the help, and is printed before each salvage.
 const salvageCaveats = `Deleted, replaced, refused and unfinished uploads may be among these objects.
 An object that was uploaded in parts may be short: nothing shows how many parts it had.
+A version counts as uploaded when this store last wrote it. So after a restore, an import or a
+reseal, an old one may pass for the latest: compare the copies of a name before you drop any.
 Locks, tags, user metadata, version ids and empty objects do not return, nor do keys
 and the settings of buckets.`
 
@@ -57,8 +59,8 @@ overwrites nothing. If it is interrupted, run it again. If more disks have come 
 a salvage, choose a new destination, or an earlier upload may keep the name of the latest.
 
 For encrypted objects, the master must have their encryption keys. They are encrypted
-again in a bucket, but written unencrypted into a directory. If
-"weedd s3 encryption reseal" has rewritten a version, it counts as uploaded at that time.
+again in a bucket, but written unencrypted into a directory. Objects with a client's key
+(SSE-C) can go only into a bucket.
 
 With --from, the command instead repairs objects that have their metadata but lack data. It
 takes that from the directory cut or aside of a disk, which "weedd status" names.
