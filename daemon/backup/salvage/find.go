@@ -41,7 +41,7 @@ func (s Source) Volumes() []cluster.InventoryVolume {
 // Found is the result of a search.
 type Found struct {
 	Objects []Object // by bucket and key, the newest first
-	// Problems name the volumes and the blobs whose labels cannot be read.
+	// Problems name the volumes and the blobs whose labels cannot be read, and the bytes that Objects leave out.
 	Problems []string
 }
 
@@ -80,7 +80,13 @@ func (s Source) Find(ctx context.Context, searched func()) (Found, error) {
 	if err := f.dropNamedSince(ctx); err != nil {
 		return Found{}, err
 	}
-	return Found{assemble(f.pieces, unread), f.problems}, nil
+	objects := assemble(f.pieces, unread)
+	for _, o := range objects {
+		if o.cutOff > 0 {
+			f.problems = append(f.problems, fmt.Sprintf("%d bytes of %s follow a gap, so its client's key (SSE-C) cannot decrypt them in a copy", o.cutOff, o.Name()))
+		}
+	}
+	return Found{objects, f.problems}, nil
 }
 
 // volumeError says that one volume has failed, and not the masters.

@@ -28,6 +28,7 @@ type Object struct {
 
 	contents []content // one for each part, or one in all
 	isPrefix bool      // another object's key continues this one with a slash
+	cutOff   int64     // of all contents
 }
 
 // keyCheck is zero unless o is encrypted with a key of its client.
@@ -41,6 +42,7 @@ type content struct {
 	appended int64 // of its latest blob
 	complete bool
 	customer customerkey.Stamp
+	cutOff   int64 // the bytes after a gap that blobs leaves out, since the client's key would turn them into noise
 }
 
 // assemble groups pieces into one object for each upload, sorted by bucket and key, the newest
@@ -98,6 +100,7 @@ func objectOf(pieces []piece) Object {
 		o.Incomplete = o.Incomplete || !c.complete || c.part != o.Parts
 		o.contents = append(o.contents, c)
 		o.Size += c.size
+		o.cutOff += c.cutOff
 		appended = max(appended, c.appended)
 		for _, b := range c.blobs {
 			fmt.Fprintln(id, b.ID)
@@ -123,10 +126,15 @@ func contentOf(pieces []piece) content {
 	c := content{part: pieces[0].Part, complete: pieces[len(pieces)-1].Last, customer: pieces[0].Customer}
 	for twins := range runs(pieces, func(a, b piece) bool { return a.Offset == b.Offset }) {
 		p := twins[0]
-		c.complete = c.complete && p.Offset == c.size
+		followsGap := p.Offset != c.size
+		c.complete = c.complete && !followsGap
+		c.appended = max(c.appended, p.appended)
+		if followsGap && !c.customer.IsZero() {
+			c.cutOff += p.blob.Size
+			continue
+		}
 		c.blobs = append(c.blobs, p.blob)
 		c.size += p.blob.Size
-		c.appended = max(c.appended, p.appended)
 	}
 	return c
 }

@@ -66,6 +66,9 @@ func find(t *testing.T, s Source) (objects, problems []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if present, missing, err := CheckKeys(t.Context(), nil, found.Objects); len(present)+len(missing) > 0 || err != nil {
+		t.Errorf("unsealed blobs need the keys %v and %v: %v", present, missing, err)
+	}
 	for _, o := range found.Objects {
 		var keys []uint64
 		for _, c := range o.contents {
@@ -98,6 +101,27 @@ func TestObjectsArePutTogetherByTheirLabels(t *testing.T) {
 	} {
 		if got, problems := find(t, sourceOf(node{labels: c.labels})); !slices.Equal(got, c.want) || len(problems) > 0 {
 			t.Errorf("%s: got %q and %q, want %q", name, got, problems, c.want)
+		}
+	}
+}
+
+func TestBytesWithAClientsKeyEndAtAGapInTheirPart(t *testing.T) {
+	stamp := `,"Customer":"` + strings.Repeat("ab", 48) + `"`
+	head, middle, tail := `"Write":"A"`+stamp, `"Write":"A","Offset":"10"`+stamp, `"Write":"A","Offset":"20","Last":"true"`+stamp
+	const part1, part2 = `"Upload":"7","Part":"1",`, `"Upload":"7","Part":"2",`
+	for name, c := range map[string]struct {
+		labels        []string
+		want, problem string
+	}{
+		"no gap":             {[]string{head, middle, tail}, "[1 2 3] photos/k", ""},
+		"no last blob":       {[]string{head, middle}, "[1 2] photos/k.incomplete-ID", ""},
+		"no first blob":      {[]string{middle, tail}, "[] photos/k.incomplete-ID", "20 bytes of photos/k follow a gap"},
+		"a gap":              {[]string{head, tail}, "[1] photos/k.incomplete-ID", "10 bytes of photos/k follow a gap"},
+		"a part after a gap": {[]string{part1 + head, part1 + tail, part2 + head, part2 + middle, part2 + tail}, "[1 3 4 5] photos/k.incomplete-ID", "10 bytes of photos/k follow a gap"},
+	} {
+		got, problems := find(t, sourceOf(node{labels: c.labels}))
+		if problem, _, _ := strings.Cut(strings.Join(problems, ""), ","); !slices.Equal(got, []string{c.want}) || problem != c.problem {
+			t.Errorf("%s: got %q and %q, want %q and %q", name, got, problems, c.want, c.problem)
 		}
 	}
 }

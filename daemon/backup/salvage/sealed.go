@@ -16,6 +16,9 @@ func CheckKeys(ctx context.Context, store Store, objects []Object) (present, mis
 	tried := map[seal.KeyID]bool{}
 	for _, o := range objects {
 		for _, c := range o.contents {
+			if len(c.blobs) == 0 { // all are cut off
+				continue
+			}
 			b := c.blobs[0] // a content has one key
 			if !b.IsSealed() || tried[b.Seal.Key] {
 				continue

@@ -60,7 +60,7 @@ a salvage, choose a new destination, or an earlier upload may keep the name of t
 
 For encrypted objects, the master must have their encryption keys. They are encrypted
 again in a bucket, but written unencrypted into a directory. Objects with a client's key
-(SSE-C) can go only into a bucket.
+(SSE-C) can go only into a bucket. If one lacks data, the rest of that part is left out.
 
 With --from, the command instead repairs objects that have their metadata but lack data. It
 takes that from the directory cut or aside of a disk, which "weedd status" names.
