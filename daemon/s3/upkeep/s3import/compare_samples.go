@@ -59,7 +59,7 @@ func (c *comparison) checkSamples(ctx context.Context, chosen samples) Check {
 	for _, o := range slices.SortedFunc(maps.Values(chosen), func(a, b metadata.Object) int { return compareOrder(&a, &b) }) {
 		difference, err := fetch(ctx, func() (string, error) { return c.compareSample(ctx, &o) })
 		switch kind := kindOf(err); {
-		case kind == Changed, kind == Archived: // the listings tell of that
+		case kind == Changed, kind == Archived, kind == CustomerKey: // the listings tell of that
 			continue
 		case errors.Is(err, bulkhttp.ErrUpgrade):
 			check.Outcome, check.Detail = NotRun, "it needs a master with weedd 0.6.0"

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
 )
 
@@ -242,6 +243,18 @@ func TestWhatCannotComeDoesNotRefuseTheFinish(t *testing.T) {
 		l.wantCheck(l.compare(), "samples", Held, "")
 		l.wantCheck(l.begin().EarlierChecks(Importing), "earlier runs", Differs, "4 versions")
 	})
+}
+
+func TestASampleThatHasGotAClientsKeyDoesNotRefuseTheFinish(t *testing.T) {
+	for _, keys := range [][]*customerkey.Key{nil, {firstKey}} {
+		inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
+			l.source.customerKeys = keys
+			l.put("doc", text("plain"))
+			l.run()
+			l.put("doc", sourceVersion{customerKey: unknownKey, body: []byte("secret")})
+			l.wantCheck(l.mustProve(), "samples", NotRun, "changed at the source")
+		})
+	}
 }
 
 func TestSamplesShowWhatNoListingDoes(t *testing.T) {

@@ -224,7 +224,7 @@ func (t *transfer) send(ctx context.Context, of span, write func(*download) erro
 			return err
 		}
 		defer d.Body.Close()
-		if d.Request != nil && t.Source.keyOf(d.Response) != t.customerKey { // an empty part needs no request
+		if d.Request != nil && !t.isItsKey(t.Source.keyOf(d.Response)) { // an empty part needs no request
 			return errChanged
 		}
 		var sent atomic.Int64

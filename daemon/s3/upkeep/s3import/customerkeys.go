@@ -115,6 +115,12 @@ func (t *transfer) findKey(ctx context.Context) (http.Header, error) {
 	return resp.Header, nil
 }
 
+// isItsKey reports whether the key of a read, or nil, agrees with findKey. MinIO checks the key of an empty version in a
+// HEAD, but not in a GET.
+func (t *transfer) isItsKey(key *customerkey.Key) bool {
+	return key == t.customerKey || t.Size == 0 && key != nil && t.customerKey != nil
+}
+
 // copyEncrypted copies a version that has a key of its client. It reads the bytes twice, since their ETag need not be their MD5.
 // The first read also shows whether it is, and so must be disguised.
 func (t *transfer) copyEncrypted(ctx context.Context, header http.Header) (err error) {

@@ -33,7 +33,7 @@ func TestVersionsWithAClientsKeyComeEncryptedAndWithoutDigests(t *testing.T) {
 		inLab(t, h, metadata.VersioningEnabled, func(t *testing.T, l *passLab) {
 			opaque := strings.Repeat("ab", 16)
 			versions := map[string]*sourceVersion{
-				"empty":  {customerKey: firstKey, etag: opaque},
+				"empty":  {customerKey: secondKey, etag: opaque},
 				"opaque": {customerKey: secondKey, body: []byte(body), etag: opaque},
 				"md5":    {customerKey: firstKey, body: []byte(body)},
 				"parts":  {customerKey: secondKey, body: []byte(body), parts: []int{4, 11}},
@@ -41,7 +41,7 @@ func TestVersionsWithAClientsKeyComeEncryptedAndWithoutDigests(t *testing.T) {
 			for name, v := range versions {
 				versions[name] = l.put(name, *v)
 			}
-			l.put("other", sourceVersion{customerKey: unknownKey})
+			l.put("other", sourceVersion{customerKey: unknownKey, body: []byte(body)})
 			l.put("plain", text(body))
 			l.expect(l.run(), map[Kind]int64{CustomerKey: 5})
 

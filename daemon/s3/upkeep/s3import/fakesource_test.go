@@ -234,7 +234,7 @@ func (f *fakeSource) read(w *httptest.ResponseRecorder, r *http.Request) {
 		refuse(w, 404, "NoSuchObjectLockConfiguration", "")
 	case (v.customerKey == nil) != (r.Header.Get(customerkey.OfObject.Key) == ""):
 		refuse(w, 400, "InvalidRequest", "The object was stored using another form of Server Side Encryption.")
-	case v.customerKey != nil && v.customerKey.MD5() != r.Header.Get(customerkey.OfObject.MD5):
+	case v.customerKey != nil && v.customerKey.MD5() != r.Header.Get(customerkey.OfObject.MD5) && (len(v.body) > 0 || r.Method == http.MethodHead): // as MinIO
 		refuse(w, 403, "AccessDenied", "")
 	case v.refusal != "":
 		refuse(w, 403, v.refusal, "")
