@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
@@ -283,6 +284,13 @@ func TestAPolicyRequiresAKeyAndASettingBlocksIt(t *testing.T) {
 		l.ann.secure("PUT new", "", keyA.with(keyA.copyOf("k")...)...).fails(s3error.AccessDenied)
 		l.ann.secure("PUT new", "", keyA.copyOf("k")...).is(200)
 		l.wantBytes("k", keyA, "bytes")
+		for _, withKey := range []bool{false, true} {
+			question := &metadata.Explain{KeyName: "ann", Action: policy.PutObject, Key: "new", TLS: true, CustomerKey: withKey}
+			answer, err := l.metadata.Ask(t.Context(), metadata.Query{Caller: metadata.Caller{Admin: true}, Bucket: metadata.BucketRef{Name: "bucket"}, Explain: question})
+			if err != nil || answer.Explanation.Allowed == withKey {
+				t.Errorf("with a key %v: explained as %+v, %v", withKey, answer.Explanation, err)
+			}
+		}
 	}
 	l.ann.putEncryption("<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes>").is(200) // while encryption is off
 	wantBlocked()

@@ -90,6 +90,9 @@ func explain(r *reader, b *bucket, q *Explain) (Answer, error) {
 		}
 	}
 	e := a.Explain(try)
+	if e.Allowed && q.CustomerKey && q.Action == policy.PutObject && b.Encryption.BlocksCustomerKeys() {
+		e = rights.Explanation{Action: e.Action, Reason: "the bucket's encryption configuration blocks uploads with the client's key (SSE-C)"}
+	}
 	e.Missing = missing
 	for _, name := range key.Policies.Claims {
 		if !e.Allowed && !slices.ContainsFunc(q.Claims, func(c Pair) bool { return c.Name == name && policy.IsValue(c.Value) }) {
