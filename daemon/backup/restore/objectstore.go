@@ -79,5 +79,5 @@ func concernsOneObject(err error) bool {
 		return true
 	}
 	code := s3error.CodeOf(err)
-	return volume.IsAny(err, volume.ErrTooLarge, errLostKey) || code != "" && code != s3error.NoSuchBucket && code.Status() < http.StatusInternalServerError
+	return volume.IsAny(err, volume.ErrTooLarge, errLostKey, errEncryptedAnew) || code != "" && code != s3error.NoSuchBucket && code.Status() < http.StatusInternalServerError
 }

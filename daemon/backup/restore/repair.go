@@ -127,7 +127,11 @@ func (w *objectWriter) repairPart(ctx context.Context, bucket metadata.BucketRef
 		return FileNewer, nil
 	case err != nil:
 		return "", err
-	case answer.Object.ETag != o.ETag || len(answer.Object.Parts) != 1 || !isSamePart(answer.Object.Parts[0], o.Parts[i]):
+	case answer.Object.ETag != o.ETag || len(answer.Object.Parts) != 1:
+		return FileNewer, nil
+	}
+	fits := isSamePart(answer.Object.Parts[0], o.Parts[i])
+	if !fits && !isEncryptedAnew(answer.Object, &o.Object) {
 		return FileNewer, nil
 	}
 	content := answer.Object.Parts[0].Content
@@ -138,10 +142,20 @@ func (w *objectWriter) repairPart(ctx context.Context, bucket metadata.BucketRef
 	case !lost:
 		progress.Add(o.Parts[i].Size)
 		return FileUnchanged, nil
+	case !fits:
+		return "", errEncryptedAnew
 	case w.opt.DryRun:
 		return fileRepaired, nil
 	}
 	return fileRepaired, w.writeContent(ctx, metadata.Command{SwapBlobs: &metadata.SwapBlobs{Old: content}}, o, i, progress)
+}
+
+var errEncryptedAnew = errors.New("it has lost bytes, and those of this backup do not fit, because an import has encrypted it anew; " +
+	"use a later backup, or delete this version of it and restore it without --repair")
+
+// isEncryptedAnew reports whether present is the saved object with other cipher text. Each import draws new salts for a client's key.
+func isEncryptedAnew(present, saved *metadata.Object) bool {
+	return isSameObject(present, saved) && present.NeedsCustomerKey() && saved.NeedsCustomerKey() && present.KeyCheck != saved.KeyCheck && present.PartCount == saved.PartCount
 }
 
 // isLost has a master read the blobs of a content, and reports whether any is lost. If a volume

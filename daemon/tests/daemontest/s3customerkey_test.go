@@ -2,6 +2,7 @@ package daemontest_test
 
 import (
 	"bytes"
+	"crypto/cipher"
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/base64"
@@ -20,6 +21,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/s3/data/customerkey"
 	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume/base/testkit"
 )
@@ -142,6 +144,44 @@ func TestUpkeepNeedsNoKeyOfAClientAndKeepsNoTraceOfIt(t *testing.T) {
 		h.admin(0, "key set app --read found")
 		h.wantSecrets("/found/photos/")
 		h.wantNoTrace()
+	})
+}
+
+// importSecret brings a bucket with one secret, as an import does.
+func (h *s3BackupHost) importSecret() {
+	ctx, key := h.t.Context(), customerkey.New([customerkey.Size]byte([]byte(clientsKey)))
+	imported, err := h.importClient(nil).BeginImport(ctx, "moved", formerStore, metadata.CreateBucket{Owner: "app"})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	b := markedBucket{imported, h}
+	o := metadata.Object{Key: "k", Size: int64(len(secretText)), ETag: "of-the-source", Modified: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), KeyCheck: key.NewCheck()}
+	b.want("", func() error {
+		stamp, stream := key.NewPart(o.KeyCheck)
+		return errorOf(b.Write(ctx, admincall.ImportedVersion{Object: o}, metadata.Content{Customer: stamp}, cipher.StreamReader{S: stream, R: strings.NewReader(secretText)}))
+	})
+	b.want("", b.finish)
+}
+
+func TestARestoreKnowsAnObjectThatAnotherImportHasEncryptedAnew(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newSalvageHost(t, 1, behindProxy)
+		h.importSecret()
+		h.backUp()
+		h.s3("DELETE", "/moved/k", "")
+		h.s3("DELETE", "/moved", "")
+		h.importSecret()
+		h.restore(0, "s3://moved")
+
+		h.loseBlobs()
+		for _, mode := range []string{"", "--repair", "--overwrite"} {
+			h.restore(3, "s3://moved "+mode, "s3://moved/k: it has lost bytes", "delete this version")
+		}
+		h.s3("DELETE", "/moved/k", "")
+		h.restore(0, "s3://moved")
+		if _, got := h.s3("GET", "/moved/k", "", withKey()...); got != secretText {
+			t.Errorf("got %q", got)
+		}
 	})
 }
 
