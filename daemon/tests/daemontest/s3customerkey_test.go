@@ -136,7 +136,7 @@ func TestUpkeepNeedsNoKeyOfAClientAndKeepsNoTraceOfIt(t *testing.T) {
 
 		h.giveUpMetadata()
 		dir := t.TempDir()
-		h.salvage(1, "--dir "+dir, "salvage into a bucket")
+		h.salvage(1, "--dir "+dir, "salvage into a bucket", "run this again with --bucket")
 		if files, _ := os.ReadDir(dir); len(files) > 0 {
 			t.Errorf("the directory has got %v", files)
 		}

@@ -90,11 +90,23 @@ type salvageResult struct {
 	Problems []string         `json:"problems"` // what could not be searched
 }
 
+// count returns how many objects have failed for a cause.
+func (r salvageResult) count(cause error) (n int) {
+	for _, s := range r.Objects {
+		if errors.Is(s.failure, cause) {
+			n++
+		}
+	}
+	return n
+}
+
 type salvagedObject struct {
 	*salvage.Object
 	State salvageState `json:"state"`
 	To    string       `json:"to,omitempty"` // its name in the bucket or the directory
 	Error string       `json:"error,omitempty"`
+
+	failure error
 }
 
 type salvageState string
@@ -134,6 +146,9 @@ func (o *salvageOptions) run(cmd *cobra.Command) error {
 	summary, failures := o.summarize(result)
 	if err := o.print(cmd, result, summary); err != nil || failures == 0 {
 		return err
+	}
+	if failures == result.count(salvage.ErrCustomerKey) {
+		return command.WithExitCode(command.ExitProblems, errors.New("the objects with a client's key (SSE-C) were left out; run this again with --bucket before you delete anything"))
 	}
 	return command.WithExitCode(command.ExitProblems, errors.New("not all that is stored could be read; an object that is damaged in every copy needs a backup; "+
 		"if weedd status shows a fault of a node, disk or volume, mend it, and run this again before you delete anything"))
@@ -228,7 +243,7 @@ func (s *salvagedObject) copyTo(ctx context.Context, target salvage.Target, prog
 	progress.Add(left)
 	switch {
 	case volume.IsAny(err, admincall.ErrUnreadable, salvage.ErrCustomerKey):
-		s.State, s.Error = salvageFailed, err.Error()
+		s.State, s.Error, s.failure = salvageFailed, err.Error(), err
 	case errors.Is(err, volume.ErrNoSpace):
 		return fmt.Errorf("copy %s: %w; make room and repeat this, or copy to another disk with --dir", command.EscapeLine(s.Name()), err)
 	case err != nil:
