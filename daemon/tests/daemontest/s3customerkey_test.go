@@ -212,6 +212,13 @@ func TestAMirrorGetsNoObjectWithAClientsKey(t *testing.T) {
 	inTwoSites(t, metadata.Mirror, func(s *twoSites) {
 		s.here.restartBehindProxy()
 		s.here.putSecrets()
+		s.here.c.AwaitView("the first attempt has failed", func(v cluster.View) error {
+			if t := v.S3.Targets; len(t) == 0 || t[0].LastError == "" {
+				return fmt.Errorf("%+v", t)
+			}
+			return nil
+		})
+		s.at(s.here, 1, "weedd s3 target compare far", "no mirror can get it")
 		s.awaitRejection("no mirror can get it")
 		s.at(s.here, 1, "weedd s3 target compare far", "whole", "parts", "weedd s3 target list")
 	})

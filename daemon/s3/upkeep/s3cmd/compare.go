@@ -87,6 +87,8 @@ func (o *compareOptions) run(cmd *cobra.Command, c *admin.Cluster, name string) 
 		return fmt.Errorf("%s, and is paused; this sends what it lacks, and overwrites what clients have changed at a mirror:\n  %s", lacks, o.cluster.CommandLine(cmd, "s3", "target", "resume", name))
 	case found.Target.Rejected > 0 && !o.heal:
 		return fmt.Errorf("%s, and cannot take %d of those in its backlog; this says why:\n  %s", lacks, found.Target.Rejected, o.cluster.CommandLine(cmd, "s3", "target", "list"))
+	case found.Target.LastError != "" && !o.heal:
+		return fmt.Errorf("%s; the leader goes on sending its backlog, and has last failed with: %s", lacks, found.Target.LastError)
 	case !o.heal:
 		return fmt.Errorf("%s, with a backlog of %d; this sends what it lacks:\n  %s",
 			lacks, found.Target.Backlog, o.cluster.CommandLine(cmd, "s3", "target", "compare", name, "--heal"))
@@ -94,7 +96,7 @@ func (o *compareOptions) run(cmd *cobra.Command, c *admin.Cluster, name string) 
 	if err := c.Post(cmd.Context(), s3admin.ComparePath, s3admin.CompareRequest{Name: name, Heal: true}, new(struct{})); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s; the leader now sends what it lacks", lacks)
+	return fmt.Errorf("%s; the leader now sends what it lacks; this says if it cannot:\n  %s", lacks, o.cluster.CommandLine(cmd, "s3", "target", "list"))
 }
 
 // walk has the masters take all steps, and adds them up.
