@@ -2,6 +2,7 @@ package s3import
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -46,10 +47,7 @@ func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) (e
 	case stored == nil:
 		err = t.copy(ctx)
 	case !r.Source.isSame(stored, &v.Object):
-		err = r.unlock(ctx, *stored)
-		if err == nil {
-			err = t.copy(ctx)
-		}
+		err = t.replace(ctx, *stored)
 	case t.isDescribed && !haveSameDetails(stored.Meta, v.Meta):
 		updated := v.Object
 		updated.ETag = stored.ETag // which may be a disguise
@@ -61,14 +59,26 @@ func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) (e
 	return err
 }
 
-// unlock takes the lock from a stored version that is about to be replaced, since the metadata replaces no locked one. That
-// is needed for a null version whose place in the history has changed. Its new copy gets the source's lock.
-func (r *run) unlock(ctx context.Context, stored metadata.Object) error {
+// replace copies the version over a stored one. It first takes the lock from that, since the metadata replaces no locked one. That
+// is needed for a null version whose place in the history has changed. Its new copy gets the source's lock. If the copy
+// fails, the stored version gets its lock back, since it may stay for good.
+func (t *transfer) replace(ctx context.Context, stored metadata.Object) error {
 	if stored.Meta.Lock == (metadata.Lock{}) {
+		return t.copy(ctx)
+	}
+	update := func(to metadata.Object) error {
+		return t.change(ctx, Counts{}, func() error { return t.Bucket.Update(ctx, to) })
+	}
+	unlocked := stored
+	unlocked.Meta.Lock = metadata.Lock{}
+	if err := update(unlocked); err != nil {
+		return err
+	}
+	err := t.copy(ctx)
+	if err == nil {
 		return nil
 	}
-	stored.Meta.Lock = metadata.Lock{}
-	return r.change(ctx, Counts{}, func() error { return r.Bucket.Update(ctx, stored) })
+	return cmp.Or(update(stored), err)
 }
 
 // conditionOn returns the condition for writing v, so that a slow request or a second run cannot bring older bytes back.

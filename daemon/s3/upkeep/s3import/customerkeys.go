@@ -23,7 +23,7 @@ import (
 
 var (
 	errNoCustomerKey    = &sourceError{error: errors.New("it is encrypted with a key of its application, and --customer-key gives none for its bucket")}
-	errWrongCustomerKey = &sourceError{error: errors.New("it is encrypted with another key than those that --customer-key gives for its bucket")}
+	errWrongCustomerKey = &sourceError{error: errors.New("it is encrypted with another key than those that --customer-key gives for its bucket, or the source denies reading it")}
 )
 
 // errKeysForgotten keeps a finish from leaving out, for good, what an earlier run could have brought.
@@ -93,10 +93,14 @@ func disguised(key *customerkey.Key, etag string) string {
 	return key.Disguise(etag)
 }
 
-// hasETag reports whether weedd's version has an ETag of the source, or its disguise.
+// hasETag reports whether weedd's version has an ETag of the source, or its disguise. Without the version's key any ETag may be
+// the disguised one, so the caller's comparison of time and size decides.
 func (s *Source) hasETag(stored *metadata.Object, etag string) bool {
-	return stored.ETag == etag || stored.NeedsCustomerKey() &&
-		slices.ContainsFunc(s.customerKeys, func(key *customerkey.Key) bool { return stored.ETag == disguised(key, etag) })
+	if stored.ETag == etag || !stored.NeedsCustomerKey() {
+		return stored.ETag == etag
+	}
+	i := slices.IndexFunc(s.customerKeys, func(key *customerkey.Key) bool { return key.Passes(stored.KeyCheck) })
+	return i < 0 || stored.Size == 0 || stored.ETag == disguised(s.customerKeys[i], etag) // all keys pass for an empty one
 }
 
 // findKey sets t.customerKey if the version needs one, and then returns the headers of the version. It fails if no key fits.

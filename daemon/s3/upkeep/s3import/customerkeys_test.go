@@ -77,6 +77,28 @@ func TestVersionsWithAClientsKeyComeEncryptedAndWithoutDigests(t *testing.T) {
 	}
 }
 
+func TestARunWithoutTheKeyLeavesALockedVersionAsItIs(t *testing.T) {
+	inLab(t, habits{describes: true}, metadata.VersioningEnabled, func(t *testing.T, l *passLab) {
+		l.enableLock()
+		v := l.put("deed", sourceVersion{customerKey: firstKey, body: []byte("a deed"), lock: metadata.Lock{LegalHold: new(true)}})
+		l.source.customerKeys = []*customerkey.Key{firstKey}
+		l.expect(l.run(), map[Kind]int64{DisguisedETag: 1})
+		wantHeld := func() {
+			t.Helper()
+			if stored := l.stored(); len(stored) != 1 || stored[0].Meta.Lock.LegalHold == nil || !*stored[0].Meta.Lock.LegalHold {
+				t.Errorf("weedd has %+v", stored)
+			}
+		}
+		for _, l.source.customerKeys = range [][]*customerkey.Key{nil, {secondKey}} {
+			l.expect(l.run(), map[Kind]int64{})
+			wantHeld()
+		}
+		v.listedSize = 1 // so the pass tries to replace it
+		l.expect(l.run(), map[Kind]int64{CustomerKey: 1})
+		wantHeld()
+	})
+}
+
 func TestAVersionWithAClientsKeyWhoseReadsDifferDoesNotCome(t *testing.T) {
 	inLab(t, habits{}, metadata.Unversioned, func(t *testing.T, l *passLab) {
 		l.source.customerKeys = []*customerkey.Key{firstKey}
