@@ -148,40 +148,74 @@ func TestUpkeepNeedsNoKeyOfAClientAndKeepsNoTraceOfIt(t *testing.T) {
 }
 
 // importSecret brings a bucket with one secret, as an import does.
-func (h *s3BackupHost) importSecret() {
+func (h *s3BackupHost) importSecret() (version string) {
 	ctx, key := h.t.Context(), customerkey.New([customerkey.Size]byte([]byte(clientsKey)))
 	imported, err := h.importClient(nil).BeginImport(ctx, "moved", formerStore, metadata.CreateBucket{Owner: "app"})
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	b := markedBucket{imported, h}
-	o := metadata.Object{Key: "k", Size: int64(len(secretText)), ETag: "of-the-source", Modified: time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), KeyCheck: key.NewCheck()}
+	b.want("", func() error {
+		return b.Configure(ctx, metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
+	})
+	at := time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
+	o := metadata.Object{Key: "k", Version: metadata.VersionIDAt(at, 1), Size: int64(len(secretText)), ETag: "of-the-source", Modified: at, KeyCheck: key.NewCheck()}
 	b.want("", func() error {
 		stamp, stream := key.NewPart(o.KeyCheck)
 		return errorOf(b.Write(ctx, admincall.ImportedVersion{Object: o}, metadata.Content{Customer: stamp}, cipher.StreamReader{S: stream, R: strings.NewReader(secretText)}))
 	})
 	b.want("", b.finish)
+	return "/moved/k?versionId=" + string(o.Version)
 }
 
 func TestARestoreKnowsAnObjectThatAnotherImportHasEncryptedAnew(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		h := newSalvageHost(t, 1, behindProxy)
-		h.importSecret()
+		version := h.importSecret()
 		h.backUp()
-		h.s3("DELETE", "/moved/k", "")
+		h.s3("DELETE", version, "")
 		h.s3("DELETE", "/moved", "")
 		h.importSecret()
 		h.restore(0, "s3://moved")
 
 		h.loseBlobs()
 		for _, mode := range []string{"", "--repair", "--overwrite"} {
-			h.restore(3, "s3://moved "+mode, "s3://moved/k: it has lost bytes", "delete this version")
+			h.restore(3, "s3://moved "+mode, "s3://moved/k", "it has lost bytes", "delete this version")
 		}
-		h.s3("DELETE", "/moved/k", "")
+		h.s3("DELETE", version, "")
 		h.restore(0, "s3://moved")
 		if _, got := h.s3("GET", "/moved/k", "", withKey()...); got != secretText {
 			t.Errorf("got %q", got)
 		}
+	})
+}
+
+func TestAReplicaSaysThatAnObjectWhichWasEncryptedAnewCannotMendIt(t *testing.T) {
+	inTwoSites(t, metadata.Replica, func(s *twoSites) {
+		s.at(s.here, 0, "weedd s3 target remove far --yes")
+		s.far.s3("PUT", "/moved", "")
+		s.at(s.far, 0, "weedd s3 replica accept moved --key source")
+		replicate := func() (version string) {
+			version = s.here.importSecret()
+			s.at(s.here, 0, fmt.Sprintf("weedd s3 target add far --bucket moved --replica http://%s:9000/moved", s.far.c.Address(0)))
+			s.settle()
+			return version
+		}
+		version := replicate()
+		s.at(s.here, 0, "weedd s3 target remove far --yes")
+		s.here.s3("DELETE", version, "")
+		s.here.s3("DELETE", "/moved", "")
+		replicate()
+		s.at(s.here, 0, "weedd s3 target compare far", "far has all")
+
+		s.far.loseBlobs()
+		s.at(s.here, 1, "weedd s3 target compare far --heal")
+		s.here.c.AwaitView("the status says why", func(v cluster.View) error {
+			if t := v.S3.Targets; len(t) == 0 || !strings.Contains(t[0].LastError, "encrypted it anew") {
+				return fmt.Errorf("%+v", t)
+			}
+			return nil
+		})
 	})
 }
 

@@ -83,7 +83,7 @@ func (h Receiver) mend(ctx context.Context, b *metadata.Bucket, c *metadata.Repl
 	parts, err := h.partsOf(ctx, b, c.Object)
 	if c.Step != metadata.OfferVersion {
 		isOther := func(p metadata.Part) bool {
-			return p.Size != size || p.MD5 != c.Content.MD5 || c.Step == metadata.AddPart && p.Number != c.Part
+			return p.Size != size || p.MD5 != c.Content.MD5 && p.Customer.IsZero() || c.Step == metadata.AddPart && p.Number != c.Part
 		}
 		parts = slices.DeleteFunc(parts, isOther)
 	}
@@ -97,6 +97,10 @@ func (h Receiver) mend(ctx context.Context, b *metadata.Bucket, c *metadata.Repl
 	lost, err := h.lostAmong(ctx, inventory, parts)
 	if len(lost) == 0 {
 		return resp, false, err
+	}
+	if c.Step != metadata.OfferVersion && lost[0].MD5 != c.Content.MD5 {
+		return resp, true, s3error.New(s3error.ReplicaConflict, "The replica has lost bytes of version %s, and those of the source do not fit, because an import "+
+			"has encrypted it anew. Upload the object again at the source, and delete that version there.", c.Object.Version)
 	}
 	if c.Step != metadata.OfferVersion {
 		return resp, true, h.Site.Repair(ctx, lost[0].Content, body)
