@@ -728,7 +728,7 @@ func (a advice) recoverMaster() bool {
 	return true
 }
 
-// recoverMetadata follows the advice to recover only the metadata. It tries the masters that the advice names, until one can read it.
+// recoverMetadata follows the advice to recover only the metadata. It tries the masters until one can read it, first those that the advice names.
 func (a advice) recoverMetadata() bool {
 	a.Command = recoverMetadataPattern.FindString(a.First)
 	var named []*host
@@ -737,10 +737,8 @@ func (a advice) recoverMetadata() bool {
 			named = append(named, h)
 		}
 	}
-	if len(named) == 0 {
-		named = a.masters()[:1]
-	}
-	for _, h := range named {
+	others := slices.DeleteFunc(a.masters(), func(h *host) bool { return slices.Contains(named, h) })
+	for _, h := range slices.Concat(named, others) {
 		lacksMetadata := false
 		a.restartWith(h, func(h *host) {
 			a.blame(metadataLost)
