@@ -159,7 +159,7 @@ func (f *secretFeature) uploadPart(p place, s secret) {
 func (f *secretFeature) copy(p place, from secret, key byte) {
 	to, source := secret{from.seed, from.size, key}, http.Header{}
 	from.customerKey().Send(source)
-	header := map[string]string{"X-Amz-Copy-Source": secretBucket + "/" + from.String(), "If-None-Match": "*"}
+	header := map[string]string{"x-amz-copy-source": secretBucket + "/" + from.String(), "If-None-Match": "*"}
 	for i, name := range customerkey.OfSource.Names() {
 		header[name] = source.Get(customerkey.OfObject.Names()[i])
 	}

@@ -60,7 +60,9 @@ func (w write) isAnnouncedBy(a announcement) bool {
 func (a announcement) deed() deed {
 	switch a.name {
 	case "ObjectCreated:Put":
-		return deed{name: a.name, etag: a.etag}
+		if a.bucket != secretBucket {
+			return deed{name: a.name, etag: a.etag}
+		}
 	case "ObjectRemoved:DeleteMarkerCreated":
 		return deed{name: deletion}
 	case "ObjectRemoved:Delete":
@@ -147,6 +149,8 @@ func (e *events) deedOf(q s3Request) (key string, _ deed) {
 	switch isPlain := len(query) == 0; {
 	case q.method == http.MethodPut && isPlain && q.header["x-amz-copy-source"] != "":
 		return key, deed{name: "ObjectCreated:Copy"}
+	case q.method == http.MethodPut && isPlain && q.bucket == secretBucket: // no client knows its ETag beforehand
+		return key, deed{name: "ObjectCreated:Put"}
 	case q.method == http.MethodPut && isPlain:
 		return key, deed{name: "ObjectCreated:Put", etag: etagOf(q.body)}
 	case q.method == http.MethodPost && query.Has("uploadId"):
@@ -239,7 +243,7 @@ func (e *events) checkCounts(all []announcement, writes []write) error {
 		if have[a.deed()] > most[a.deed()] || !slices.ContainsFunc(writes, func(w write) bool { return w.isAnnouncedBy(a) }) {
 			return fmt.Errorf("this event has no write: %+v", a)
 		}
-		if strings.HasPrefix(a.name, "ObjectCreated:") && a.size != len(e.w.objects.body(a.etag)) {
+		if strings.HasPrefix(a.name, "ObjectCreated:") && a.size != len(e.w.objects.plainBytes(a.bucket, a.key, a.etag)) {
 			return fmt.Errorf("this event has a wrong size or ETag: %+v", a)
 		}
 	}

@@ -5,3 +5,4 @@ await-whole -after=3s
 rotate-key -after=5s -pick=1
 power-cut-all -after=5s -for=2s
 await-whole -after=5s
+backup
