@@ -190,6 +190,21 @@ func TestARestoreKnowsAnObjectThatAnotherImportHasEncryptedAnew(t *testing.T) {
 	})
 }
 
+func TestARepeatedRewindKnowsItsCopyOfAnImportedSecret(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newSalvageHost(t, 1, behindProxy)
+		h.importSecret()
+		rewind := "rewind s3://moved --apply --at " + time.Now().UTC().Format(time.RFC3339)
+		time.Sleep(time.Minute) // of fake time
+		h.s3("PUT", "/moved/k", strings.ToUpper(secretText), withKey()...)
+		h.admin(0, rewind)
+		h.admin(0, rewind, "nothing to change")
+		if _, got := h.s3("GET", "/moved/k", "", withKey()...); got != secretText || len(h.versions("moved", "k")) != 3 {
+			t.Errorf("got %q, and the versions %+v", got, h.versions("moved", "k"))
+		}
+	})
+}
+
 func TestAReplicaSaysThatAnObjectWhichWasEncryptedAnewCannotMendIt(t *testing.T) {
 	inTwoSites(t, metadata.Replica, func(s *twoSites) {
 		s.at(s.here, 0, "weedd s3 target remove far --yes")

@@ -34,7 +34,9 @@ func (w *rewinder) metaOf(version *metadata.Object) metadata.Meta {
 // isCopyOf reports whether two versions have the same bytes and metadata. This is how a repeated rewind knows
 // what it has done already.
 func (w *rewinder) isCopyOf(a, b *metadata.Object) (bool, error) {
-	if a.ETag != b.ETag || a.Size != b.Size {
+	// The copy of an imported version with a client's key gets another ETag. But it keeps the check, which no other upload has.
+	sharesCheck := a.NeedsCustomerKey() && a.KeyCheck == b.KeyCheck
+	if a.ETag != b.ETag && !sharesCheck || a.Size != b.Size {
 		return false, nil
 	}
 	first, firstErr := w.readVersion(a, noParts())
