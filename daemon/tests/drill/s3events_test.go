@@ -125,7 +125,7 @@ func (e *events) record(q s3Request, r s3Response, began time.Time) {
 		return
 	}
 	next, bucket := write{deed: d, began: began, ended: time.Now()}, cmp.Or(q.bucket, bucketName)
-	if bucket == quotaBucket && d.version == nullID { // its clients name that version also if it has no versioning
+	if (bucket == quotaBucket || bucket == secretBucket) && d.version == nullID { // their clients name that version also without versioning
 		next.version = ""
 	}
 	if !r.ok() {
