@@ -42,7 +42,7 @@ type content struct {
 	appended int64 // of its latest blob
 	complete bool
 	customer customerkey.Stamp
-	cutOff   int64 // the bytes after a gap that blobs leaves out, since the client's key would turn them into noise
+	cutOff   int64 // how many bytes follow a gap and are left out, since a client's key would turn them into noise
 }
 
 // assemble groups pieces into one object for each upload, sorted by bucket and key, the newest

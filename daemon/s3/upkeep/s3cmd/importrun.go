@@ -371,7 +371,7 @@ func (r *importRun) nextStep() string {
 	}
 	words = append(words, r.userWords()...)
 	if n := r.countKeyless(); n > 0 && !r.dryRun {
-		return fmt.Sprintf("\nThe buckets take no writes yet, and lack %s with SSE-C. Repeat this command with their keys in --customer-key BUCKET=FILE. This would finish without them, once it has all keys that earlier runs had:\n  %s\n",
+		return fmt.Sprintf("\nThe buckets take no writes yet, and lack %s with SSE-C. Repeat this command with their keys in --customer-key BUCKET=FILE. To finish without them, add the keys of earlier runs, if any, to this:\n  %s\n",
 			volume.Count(n, "version"), r.cluster.CommandLine(r.cmd, append(words, "--finish")...))
 	}
 	if r.dryRun {

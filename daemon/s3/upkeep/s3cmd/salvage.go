@@ -60,7 +60,7 @@ a salvage, choose a new destination, or an earlier upload may keep the name of t
 
 For encrypted objects, the master must have their encryption keys. They are encrypted
 again in a bucket, but written unencrypted into a directory. Objects with a client's key
-(SSE-C) can go only into a bucket. If one lacks data, the rest of that part is left out.
+(SSE-C) can go only into a bucket. If a part of one has a gap, its copy ends there.
 
 With --from, the command instead repairs objects that have their metadata but lack data. It
 takes that from the directory cut or aside of a disk, which "weedd status" names.
@@ -87,7 +87,7 @@ no master could answer or the command line is wrong.`,
 // salvageResult is the output of salvage --json.
 type salvageResult struct {
 	Objects  []salvagedObject `json:"objects"`
-	Problems []string         `json:"problems"` // what could not be searched
+	Problems []string         `json:"problems"` // what could not be searched, and the bytes that copies leave out
 }
 
 // count returns how many objects have failed for a cause.
