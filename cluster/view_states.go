@@ -159,9 +159,9 @@ func (m ViewMaster) State() string {
 	return "away"
 }
 
-// String returns how full disks are, as in "40 % to 95 % full".
+// String returns how full disks are, as in "40 % to 95 % full". A disk that holds more than its capacity is 100 % full.
 func (r ViewRange) String() string {
-	least, most := Percent(r.Least.Full), Percent(r.Most.Full)
+	least, most := Percent(min(r.Least.Full, 1)), Percent(min(r.Most.Full, 1))
 	if least == most {
 		return most + " full"
 	}

@@ -79,3 +79,11 @@ func TestPercentHasNoExponent(t *testing.T) {
 		}
 	}
 }
+
+func TestNoDiskIsShownAsMoreThanFull(t *testing.T) {
+	t.Parallel()
+	r := cluster.ViewRange{Least: cluster.ViewFullness{Full: 0.4}, Most: cluster.ViewFullness{Full: 1.07}}
+	if got := r.String(); got != "40 % to 100 % full" {
+		t.Error(got)
+	}
+}
