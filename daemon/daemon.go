@@ -503,6 +503,9 @@ func (d *Daemon) doctorState() doctor.State {
 		Now: time.Now().UnixNano(), Node: string(d.dir.Node()), Release: d.opts.Version, ClusterID: d.dir.ClusterID(),
 		Reasons: d.DoctorReasons(), Strangers: d.mesh.WrongKeyHosts(), Limits: doctor.OwnLimits(d.opts.Memory), Floating: d.Self().Floating,
 	}
+	if d.master != nil {
+		s.Removed = d.master.RemovedNodes()
+	}
 	for _, r := range d.disks() {
 		if trouble := r.Trouble(); trouble != "" && !r.Full { // doctor measures free space itself
 			s.Disks = append(s.Disks, trouble)

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"weedd/cluster"
 	"weedd/daemon/certs"
 )
 
@@ -75,6 +76,8 @@ type State struct {
 	Members   []Member `json:"members"`             // all members of the cluster, including itself
 	Limits    Limits   `json:"limits"`
 	Floating  string   `json:"floating,omitempty"` // master.floating_address
+
+	Removed []cluster.NodeID `json:"removed,omitempty"` // members that are down, and have been taken out of the cluster; only a master knows them
 }
 
 // A Member is a node as known by gossip.

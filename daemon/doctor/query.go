@@ -66,7 +66,22 @@ func QueryCluster(ctx context.Context, network vnet.Net, cfg config.Config, admi
 		all.Go(func() { f.Others[i] = e.examine(ctx, m, f.Self != nil, id) })
 	}
 	all.Wait()
+	f.Others = withoutRemoved(f.Others, f.Self)
 	return nil
+}
+
+// withoutRemoved leaves out the silent nodes that some master calls removed. Nobody should start those again.
+func withoutRemoved(others []Other, self *State) []Other {
+	var removed []cluster.NodeID
+	if self != nil {
+		removed = slices.Clone(self.Removed)
+	}
+	for _, o := range others {
+		if o.State != nil {
+			removed = append(removed, o.State.Removed...)
+		}
+	}
+	return slices.DeleteFunc(others, func(o Other) bool { return o.State == nil && slices.Contains(removed, cluster.NodeID(o.ID)) })
 }
 
 func loadTrust(cfg config.Config, adminToken string) (*internalnet.Trust, error) {

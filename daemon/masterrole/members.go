@@ -15,6 +15,7 @@ import (
 	"weedd/cluster/consensus"
 	"weedd/cluster/master"
 	"weedd/cluster/masterpeer"
+	"weedd/cluster/topology"
 	"weedd/volume"
 )
 
@@ -113,6 +114,26 @@ func (m *Role) Masters() (out []cluster.ViewMaster) {
 		out = append(out, m.viewOf(mem))
 	}
 	return out
+}
+
+// RemovedNodes lists the nodes that are down, and that an operator has taken out of the cluster: they have no
+// seat, and their volume servers are drained. It is empty until this master has a seat itself.
+func (m *Role) RemovedNodes() (removed []volume.NodeID) {
+	masters := m.Masters()
+	hasSeat := func(id volume.NodeID) bool {
+		return slices.ContainsFunc(masters, func(v cluster.ViewMaster) bool { return v.ID == id })
+	}
+	if !hasSeat(m.self) {
+		return nil
+	}
+	cat, _ := m.data.Catalog()
+	for _, n := range m.mesh.Members() {
+		servesVolumes := n.Roles&cluster.RoleVolume != 0 && !topology.Draining(cat, n.ID).Node
+		if !n.Alive && !hasSeat(n.ID) && !servesVolumes {
+			removed = append(removed, n.ID)
+		}
+	}
+	return removed
 }
 
 // viewOf describes one member for display.

@@ -13,12 +13,18 @@ import (
 	"weedd/daemon/doctor"
 )
 
-// examine returns what is wrong among the nodes, as seen from n, one line each. It asks over the
-// clients' links, so it also reaches a node that is cut off.
-func examine(n *Node) (wrong string) {
+// doctorsFacts asks over the clients' links, so it also reaches a node that is cut off.
+func doctorsFacts(n *Node) (doctor.Facts, error) {
 	f := doctor.AboutNode(n.Config, daemon.Memory())
 	f.Release = "test"
-	if err := doctor.QueryCluster(context.Background(), n.cluster.Net, n.Config, "", func() datadir.Summary { return datadir.Inspect(n.Config.Data) }, &f); err != nil {
+	err := doctor.QueryCluster(context.Background(), n.cluster.Net, n.Config, "", func() datadir.Summary { return datadir.Inspect(n.Config.Data) }, &f)
+	return f, err
+}
+
+// examine returns what is wrong among the nodes, as seen from n, one line each.
+func examine(n *Node) (wrong string) {
+	f, err := doctorsFacts(n)
+	if err != nil {
 		return err.Error()
 	}
 	if len(f.Others) != 2 {
@@ -66,5 +72,33 @@ func TestDoctorNamesTheWayThatIsCut(t *testing.T) {
 		if strings.Contains(c.Nodes[0].Log()+c.Nodes[2].Log(), "another cluster key") {
 			t.Error("trying a port looks like a node with another key")
 		}
+	})
+}
+
+func TestDoctorLeavesOutAHostThatWasRemovedAndDrained(t *testing.T) {
+	t.Parallel()
+	Run(t, func(t *testing.T) {
+		c := Start(t, 3)
+		awaitOthers := func(want int) {
+			t.Helper()
+			for _, n := range c.Nodes[:2] {
+				c.Await("the doctor examines the members", func() error {
+					f, err := doctorsFacts(n)
+					if err == nil && len(f.Others) != want {
+						err = fmt.Errorf("it has examined %d others, not %d", len(f.Others), want)
+					}
+					return err
+				})
+			}
+		}
+		gone := c.Nodes[2]
+		gone.Stop()
+		c.Await("the master is removed", func() error {
+			_, err := c.TryOperate(cluster.Operation{Remove: &cluster.RemoveVoter{Master: gone.Self.MasterHTTP}})
+			return err
+		})
+		awaitOthers(2) // its volume server still belongs to the cluster
+		c.Operate(cluster.Operation{Drain: &cluster.Drain{Node: gone.Self.VolumeHTTP}})
+		awaitOthers(1)
 	})
 }
