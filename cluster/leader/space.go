@@ -54,6 +54,7 @@ func (s *spaceState) freeableOn(node volume.NodeID) (byDir map[string]int64) {
 }
 
 // sum adds up the disks of the nodes that are alive, but not those that are drained. Each file system counts once.
+// Uploads must leave the room that is kept for a compaction; copies and shards may take it.
 func (s *spaceState) sum(nodes []cluster.ViewNode, copies int, drainOf func(volume.NodeID) volume.DrainOrder) (space cluster.ViewSpace) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,10 +77,11 @@ func (s *spaceState) sum(nodes []cluster.ViewNode, copies int, drainOf func(volu
 				continue
 			}
 			freeable := s.freeable[placement.Location{Node: n.ID, Dir: d.Dir}]
+			spare, shares := int64(d.FreeB)-int64(d.MinFreeB), max(sharers[d.Device], 1)
 			space.Freeable += freeable
-			ofNodes[i] += freeable + max(int64(d.FreeB)-int64(d.MinFreeB), 0)/max(sharers[d.Device], 1)
+			space.Available += freeable + max(spare, 0)/shares
+			ofNodes[i] += max(freeable+(spare-int64(d.KeptB))/shares, 0)
 		}
-		space.Available += ofNodes[i]
 	}
 	space.Usable, space.Copies = usable(ofNodes, copies), copies
 	const usualWidth = 6 // of 4+2

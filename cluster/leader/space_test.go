@@ -52,3 +52,14 @@ func TestWhatIsDrainedHasNoUsableSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRoomForACompactionIsNotUsable(t *testing.T) {
+	t.Parallel()
+	for free, want := range map[uint64]int64{100: 30, 70: 0, 40: 0} {
+		disk := volume.DiskReport{FreeB: free, MinFreeB: 10, KeptB: 60}
+		space := new(spaceState).sum([]cluster.ViewNode{{Alive: true, Disks: []volume.DiskReport{disk}}}, 1, drains{}.of)
+		if space.Usable != want || space.Available != int64(free)-10 {
+			t.Errorf("%d free: %+v, want %d usable", free, space, want)
+		}
+	}
+}
