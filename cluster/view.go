@@ -44,7 +44,7 @@ type View struct {
 	Floating []ViewFloating `json:"floating_addresses,omitempty"`
 	// Survives says in words which loss a cluster on one host survives. It is "" if there are several hosts.
 	Survives string `json:"survives,omitempty"`
-	// HostsSurvive is Survives for a cluster on several hosts.
+	// HostsSurvive says the same of hosts, where Survives is empty.
 	HostsSurvive string `json:"hosts_survive,omitempty"`
 	// Disks is nil unless a host with the key disks is up. Such a host joins no cluster, so there is at most one.
 	Disks *HostDisks `json:"host_disks,omitempty"`

@@ -421,6 +421,17 @@ func TestTheStatusPromisesAHostOnlyWhenThatIsTrue(t *testing.T) {
 		l.setMasters(mastersOn("a", "a", "b")...)
 		says(l, "at risk if a host is lost: too few masters")
 		l.setMasters(mastersOn("a", "b", "c")...)
+		putOn := func(device string, id volume.NodeID) {
+			s := l.server(id)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.device = device
+		}
+		putOn("first", "a")
+		putOn("first", "c")
+		says(l, "perhaps at risk if a host is lost: nodes with different addresses use the same disk")
+		putOn("second", "c")
+		says(l, "survives the loss of any one host")
 		l.kill("b")
 		l.kill("c")
 		says(l, "perhaps at risk if a host is lost")

@@ -365,6 +365,7 @@ type server struct {
 	kick    chan struct{}
 
 	diskType, configured volume.DiskType // of its directory: now, and after a restart
+	device               string          // the file system of that directory
 
 	unhurried bool // by the last orders
 
@@ -420,7 +421,7 @@ func (s *server) isFrozen() bool {
 func (s *server) report(full bool) volume.Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := volume.Report{Node: s.id, Full: full, SupportsShards: s.codes != "", Disks: []volume.DiskReport{{Dir: "/d", Disk: s.diskType, Max: 100, Used: len(s.copies)}}}
+	r := volume.Report{Node: s.id, Full: full, SupportsShards: s.codes != "", Disks: []volume.DiskReport{{Dir: "/d", Device: s.device, Disk: s.diskType, Max: 100, Used: len(s.copies)}}}
 	free := s.disk
 	for _, c := range s.copies {
 		c.Dir, c.Size = "/d", max(c.Size, s.size)

@@ -32,18 +32,39 @@ func survivalOfHosts(v *cluster.View, usual volume.Placement, depending singleHo
 		mostOnOne = max(mostOnOne, onHost[hostOf(m.Address)])
 	}
 	switch lacking := v.Summary.NotWhole; {
-	case len(v.Nodes) == 0 || v.IsOneHost():
+	case len(v.Nodes) == 0 || v.Survives != "":
 		return ""
+	case v.IsOneHost():
+		return "no lost host: all nodes are on one"
 	case usual.Copies() == 1 || depending.hosts == nil || depending.single+depending.together > 0:
 		return "not every lost host: some data is kept on only one"
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
 	case spareMasters(v, voters) < mostOnOne:
 		return "not every lost host: too few masters would be left, so uploads and S3 would stop"
+	case hostsShareADisk(v.Nodes):
+		return "perhaps not every lost host: nodes with different addresses use the same disk of one machine"
 	case lacking > 0:
 		return fmt.Sprintf("perhaps no further host yet: %s %s copies or shards", volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	}
 	return "the loss of any one host"
+}
+
+// hostsShareADisk reports whether nodes that count as different hosts have reported the same file system.
+func hostsShareADisk(nodes []cluster.ViewNode) bool {
+	hostOfDevice := map[string]string{}
+	for _, n := range nodes {
+		for _, d := range n.Disks {
+			if !n.Alive || d.Device == "" {
+				continue
+			}
+			if other, ok := hostOfDevice[d.Device]; ok && other != hostOf(n.URL) {
+				return true
+			}
+			hostOfDevice[d.Device] = hostOf(n.URL)
+		}
+	}
+	return false
 }
 
 // survivalOfDisks says that a host with the key disks survives the loss of any one or two, or else the first reason why it does not.
