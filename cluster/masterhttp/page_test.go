@@ -287,7 +287,7 @@ func TestStatusPageWithoutLeader(t *testing.T) {
 	s := newSingle(t, func(o *masterhttp.Options) { o.Master.(*master.Master).SetHold(10 * time.Millisecond) })
 	s.SetLeading(false)
 	w := s.do("GET", "/", "")
-	if got := text(t, w); w.Code != 200 || !strings.Contains(got, "No master leads") || !strings.Contains(got, "m2:9333") {
+	if got := text(t, w); w.Code != 200 || !strings.Contains(got, "No master leads") || !strings.Contains(got, "Uploads and S3 may fail") || !strings.Contains(got, "m2:9333") {
 		t.Errorf("%d %s", w.Code, got)
 	}
 }

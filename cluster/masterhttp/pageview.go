@@ -144,7 +144,7 @@ func (d *pageData) health() pageHealth {
 	v := d.View
 	switch {
 	case d.Leader == "":
-		return pageHealth{cluster.SeverityError, "No master leads", "Uploads and look-ups continue; requests that need a leader wait."}
+		return pageHealth{cluster.SeverityError, "No master leads", "Uploads and S3 may fail until one does. The command weedd status says what to do."}
 	case d.ViewErr != "":
 		return pageHealth{cluster.SeverityError, "No view of the cluster", d.ViewErr}
 	}

@@ -102,6 +102,8 @@ const commands = {
   // by night.
   async audit() {
     const found = new Set();
+    await page.setViewportSize({ width: 1024, height: 900 }); // the narrowest with two columns
+    if (await page.evaluate(() => document.querySelector('#health h1')?.clientWidth) < 300) found.add('1024 px: the figures squeeze the headline');
     for (const width of [400, 1400]) {
       for (const colorScheme of ['light', 'dark']) {
         await page.setViewportSize({ width, height: 900 });
