@@ -44,6 +44,6 @@ export function forAdminsView(title, onToken) {
   const node = el('section', { class: 'narrow' }, heading('For admins'),
     el('p', {}, 'This page needs an admin key, which is always a new key. Run this on a master’s host or in its container, and sign in with what it prints:'),
     el('p', {}, el('code', {}, 'weedd s3 key add NAME --admin')),
-    el('p', {}, el('button', { type: 'button', onclick: async () => await askForToken() && onToken() }, 'Use the admin’s token…')));
+    may.giveToken && el('p', {}, el('button', { type: 'button', onclick: async () => await askForToken() && onToken() }, 'Use the admin’s token…')));
   return { node, title };
 }

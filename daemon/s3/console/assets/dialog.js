@@ -37,8 +37,8 @@ export function ask({ title, body, action, isDangerous, run, dismissal = action 
 }
 
 // copyField shows a text with a button that copies it. Its input may be given another value.
-export function copyField(label, value) {
-  const input = textInput({ readonly: true, value, 'aria-label': label, onfocus: () => input.select() }), result = el('span', { class: 'small fine', role: 'status' });
+export function copyField(label, value, autofocus = false) {
+  const input = textInput({ readonly: true, value, autofocus, 'aria-label': label, onfocus: () => input.select() }), result = el('span', { class: 'small fine', role: 'status' });
   async function copy() {
     input.focus();
     input.select();

@@ -93,6 +93,6 @@ export function newCredentials() {
 export function showSecret({ name, access_key: accessKey, secret }, signIn) {
   return ask({
     title: `The secret of ${name}`, action: signIn && 'Sign in with this key', dismissal: 'Close', run: () => signIn(accessKey, secret),
-    body: [el('p', {}, 'Copy the secret now. It is not shown again.'), [['Address', address], ['Access key', accessKey], ['Secret', secret]].map(pair => copyField(...pair).node)],
+    body: [el('p', {}, 'Copy the secret now. It is not shown again.'), [['Address', address], ['Access key', accessKey], ['Secret', secret, true]].map(row => copyField(...row).node)],
   });
 }

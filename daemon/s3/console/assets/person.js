@@ -11,6 +11,8 @@ let token = '';
 let session;
 // What the token or the browser's address gives.
 let isOperator = false, isMonitor = false;
+// A store may have no token, and the console's own port or a proxy may lack the routes for it.
+let isTokenAsked = false;
 
 export const may = {
   get files() { return session !== undefined; },
@@ -18,6 +20,7 @@ export const may = {
   get manage() { return isOperator || session?.admin === true; },
   /** What only the token or an admin's address may. */
   get operate() { return isOperator; },
+  get giveToken() { return isTokenAsked; },
   get watch() { return isMonitor || this.manage; },
 };
 
@@ -47,6 +50,7 @@ const admitted = 400;
 export async function learnRightsOfAddress() {
   const [asAdmin, asMonitor] = await Promise.all([askAsAdmin(''), fetchUnsigned('GET', 'cluster/status', {})].map(call => call.catch(() => null)));
   isOperator = asAdmin?.status === admitted;
+  isTokenAsked = asAdmin?.status === 401;
   isMonitor = asMonitor?.headers.get('content-type')?.includes('json') === true && asMonitor.ok;
 }
 
@@ -54,6 +58,7 @@ export async function learnRightsOfAddress() {
 export async function useToken(text) {
   const bearer = text.trim().replace(/^Bearer /, ''), response = await askAsAdmin(bearer);
   if (response.status === 401) throw new Refusal('The master does not accept this token.', 401);
+  if (response.status === 404) throw new Refusal('This address takes only keys. On a master’s host, weedd s3 key add NAME --admin makes one for an admin.', 404);
   if (response.status !== admitted) throw refusalOf(response.status, await response.text());
   token = bearer;
   isOperator = true;

@@ -67,6 +67,8 @@ export function signInView({ withKey, withSession, withToken, hasEnded, isUpload
   }
 
   const offersKey = holdsToken() || may.operate && !hasEnded;
+  const howToBegin = may.giveToken ? ['give the token from ', el('code', {}, 'weedd token'), ' as the secret.']
+    : ['run ', el('code', {}, 'weedd s3 key add NAME --admin'), ' on a master’s host or in its container.'];
   const choices = [
     offersKey && offerAdminKey(withKey, run),
     Object.entries(providers).map(([issuer, name]) => button(`Sign in with ${name}`, () => run(() => isUploading ? visit(issuer, () => run(resume)) : leaveFor(issuer)), { class: 'primary' })),
@@ -74,7 +76,7 @@ export function signInView({ withKey, withSession, withToken, hasEnded, isUpload
     el('form', { onsubmit }, field('Access key', accessKey), field('Secret', secret, 'It is never stored.'),
       el('button', { class: !hasProviders && !offersKey && 'primary' }, 'Sign in')),
     el('p', { class: 'small soft' }, may.manage ? ['Keys for applications are under ', el('a', { href: '#keys' }, 'Keys'), '.']
-      : ['No key yet? Ask an admin. If that is you, give the token from ', el('code', {}, 'weedd token'), ' as the secret.']),
+      : ['No key yet? Ask an admin. If that is you, ', howToBegin]),
   ];
   if (isBack()) run(resume);
   else fill(body, choices);

@@ -60,6 +60,7 @@ const steps = {
       await tab.signIn({ ...app, accessKey: name });
       await tab.shows('Give the access key, and not the key’s name', '[role=alert]');
     }
+    await tab.shows('give the token from weedd token', 'main');
     await audit('one-sign-in');
     await tab.signIn(app);
     await tab.shows(`Key ${names.app}`, '#account');
@@ -142,6 +143,7 @@ const steps = {
     await tab.button('Make the key').click();
     await tab.shows('The secret of admin', 'dialog');
     await tab.shows('Admin key admin', '#account');
+    assert.equal(await tab.page.evaluate(() => document.activeElement.ariaLabel), 'Secret');
     await audit('new-admin-key');
     await tab.confirm('Close');
     await tab.button(`Let this key read ${names.bucket}`).waitFor();
@@ -174,6 +176,14 @@ const steps = {
     await tab.open(`http://${setup.master}:9000/`);
     await tab.shows('Sign in', 'h1');
     assert.equal(tab.page.url(), `http://${setup.master}:9333/ui/files`);
+  },
+
+  async 'where only the console is served, an admin is advised to make a key'() {
+    await tab.page.route('**/cluster/**', route => route.fulfill({ status: 404 }));
+    await tab.page.reload();
+    await tab.shows('run weedd s3 key add NAME --admin', 'main');
+    await tab.signIn({ accessKey: '', secret: weedd('token').trim() });
+    await tab.shows('This address takes only keys', '[role=alert]');
   },
 };
 
