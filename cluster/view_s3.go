@@ -111,7 +111,12 @@ func (s *ViewS3) Stored() string {
 		return ""
 	}
 	c := s.Contents
-	return fmt.Sprintf("%d in %s, %s; %s of deleted data not yet freed", c.Objects, volume.Count(c.Buckets, "bucket"), Bytes(c.Bytes), Bytes(c.GarbageBytes))
+	size := Bytes(c.Bytes)
+	hasOldVersions := func(b S3BucketUsage) bool { return b.OldVersions > 0 }
+	if c.Uploads > 0 || c.Usage.Rest.OldVersions > 0 || slices.ContainsFunc(c.Usage.Listed, hasOldVersions) {
+		size += " with old versions and unfinished uploads"
+	}
+	return fmt.Sprintf("%d in %s, %s; %s of deleted data not yet freed", c.Objects, volume.Count(c.Buckets, "bucket"), size, Bytes(c.GarbageBytes))
 }
 
 func (s ViewS3) storeFacts() []ViewFact {

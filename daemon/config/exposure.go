@@ -20,7 +20,7 @@ func (c Config) OpenPortsNote() string {
 	}
 	return "the ports for files are open next to S3: any host can store files without a key, and take the memory and the disks that S3 needs; " +
 		"to close them, add the line `s3_only = true` under [access] on every node; " +
-		"to keep both, add `s3_only = false`, and list the hosts that may store files in access.allow"
+		"to keep both, add `s3_only = false`, and list in access.allow all hosts that may store files or use S3"
 }
 
 // isOpenToNetwork reports whether other hosts can use the port of a role without a certificate.

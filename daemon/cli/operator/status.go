@@ -249,7 +249,8 @@ func fetchStatus(ctx context.Context, opt statusOptions, q cluster.ViewQuery, ti
 			return view, err
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) && len(opt.masters) == 1 && isThisHost(ctx, opt.masters[0]) {
-			err = fmt.Errorf("no node is running at %s (connection refused); start one with \"systemctl start weedd\" or \"weedd run\", or name another master with --master", opt.masters[0])
+			err = fmt.Errorf("no node is running at %s (connection refused); start yours as before, for example with \"systemctl start weedd\", \"make run\" or \"weedd run FILE\", "+
+				"or name another master with --master", opt.masters[0])
 		}
 		return view, command.WithExitCode(command.ExitUnreachable, errors.Join(append([]error{err}, unreadyReasons(ctx, c)...)...))
 	}

@@ -64,7 +64,8 @@ func TestStatusShowsTheClusterAndExitsByIt(t *testing.T) {
 	if len(got.Problems) != 3 || got.Problems[0].What != "disk gone" || !strings.Contains(got.Problems[2].What, "master 127.0.0.1:1 does not answer") {
 		t.Errorf("problems %+v", got.Problems)
 	}
-	if _, _, err := clitest.RunCommand(t, newStatusCommand(), "-m", "127.0.0.1:1", "--timeout", "100ms"); command.ExitCode(err) != command.ExitUnreachable || !strings.Contains(err.Error(), "127.0.0.1:1") {
+	if _, _, err := clitest.RunCommand(t, newStatusCommand(), "-m", "127.0.0.1:1", "--timeout", "100ms"); command.ExitCode(err) != command.ExitUnreachable ||
+		!strings.Contains(err.Error(), "no node is running at 127.0.0.1:1") || strings.Contains(err.Error(), `"weedd run"`) { // without a file, that starts another store
 		t.Errorf("exit code %d: %v", command.ExitCode(err), err)
 	}
 }
