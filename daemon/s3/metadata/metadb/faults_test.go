@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -169,4 +171,20 @@ func TestCloseDoesNotWaitForACompaction(t *testing.T) {
 		}
 		expectUsable(t, mem, db.Index(), errorfs.Op{})
 	})
+}
+
+// runuser -u weedd keeps root's home as the working directory.
+func TestTheRowsOpenInAWorkingDirectoryThatIsClosed(t *testing.T) {
+	dir := t.TempDir()
+	disk := errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpStat && !strings.HasPrefix(op.Path, "/") {
+			return &os.PathError{Op: "stat", Path: op.Path, Err: syscall.EACCES}
+		}
+		return nil
+	}))
+	for range 3 { // each start makes files of the last one obsolete
+		db, err := open(disk, dir, UsualCaches, quiet)
+		must(t, err)
+		must(t, errors.Join(db.Err(), db.close()))
+	}
 }

@@ -132,8 +132,13 @@ func (fs *guardedFS) List(dir string) ([]string, error) {
 	return list, err
 }
 
+// Stat does not blame the disk for a bare name. pebble.Open asks for obsolete files without their directory,
+// and so looks into the working directory, which may be closed to weedd's user.
 func (fs *guardedFS) Stat(name string) (vfs.FileInfo, error) {
 	info, err := fs.FS.Stat(name)
+	if name == fs.PathBase(name) {
+		return info, err
+	}
 	return info, fs.noteRead(err)
 }
 
