@@ -63,6 +63,35 @@ func TestTheFlagsOfRecoverForTheMetadata(t *testing.T) {
 	})
 }
 
+func TestTheStatusAdvisesFinishingAnInterruptedRecovery(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)
+		c.Expect(warnings.StateLost...)
+		n := c.Nodes[0]
+		createBucket(t, n, "first")
+		c.AwaitMetadata()
+		killNodes(c.Nodes...)
+		typeRecover(t, n, "--yes", 0)
+		done, _ := filepath.Glob(filepath.Join(n.Config.Data, "names", "*.recovered"))
+		if err := os.Rename(done[0], strings.TrimSuffix(done[0], "ed")+"ing"); err != nil {
+			t.Fatal(err)
+		}
+		n.Start()
+		c.Await("the status advises the recovery", func() error {
+			out := c.Weedd("status --master " + n.Self.MasterHTTP)
+			if strings.Contains(out.Text(), "--empty-names") {
+				t.Fatalf("it advises giving the metadata up:\n%s", out.Text())
+			}
+			return out.Want(1, "a recovery of the metadata was interrupted", "weedd recover --names --yes")
+		})
+		n.Stop()
+		typeRecover(t, n, "--names --yes", 0)
+		n.Start()
+		wantBuckets(t, c, "first")
+	})
+}
+
 // One master misses a bucket, and then another loses its metadata. The first is recovered by mistake.
 func TestRecoveredMetadataDoesNotReplaceNewerMetadata(t *testing.T) {
 	t.Parallel()

@@ -77,6 +77,11 @@ func (ds dirs) list() (found []dir, err error) {
 	return found, nil
 }
 
+func (ds dirs) isHalfRecovered() bool {
+	found, _ := ds.list() // if that fails, so does the member, which reports it
+	return slices.ContainsFunc(found, func(d dir) bool { return d.suffix == recoveringSuffix })
+}
+
 func (ds dirs) path(d dir) string { return filepath.Join(ds.root, d.String()) }
 
 // memberDir returns where the member keeps its files. It puts damaged ones next to that.

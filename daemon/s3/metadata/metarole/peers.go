@@ -41,9 +41,10 @@ type reportRequest struct {
 
 // report is what a master says about its part in the metadata.
 type report struct {
-	HasDirs      bool   `json:"has_dirs,omitempty"` // it runs no member, but has the directory of some founding
-	Error        string `json:"error,omitempty"`
-	AuditTrouble string `json:"audit_trouble,omitempty"`
+	HasDirs       bool   `json:"has_dirs,omitempty"` // it runs no member, but has the directory of some founding
+	Error         string `json:"error,omitempty"`
+	HalfRecovered bool   `json:"half_recovered,omitempty"` // weedd recover was interrupted, and has its metadata in a directory that nothing opens
+	AuditTrouble  string `json:"audit_trouble,omitempty"`
 
 	Keys           []seal.KeyID `json:"keys,omitempty"` // of encryption; see keyring.Reading
 	UnsavedKeys    []seal.KeyID `json:"unsaved_keys,omitempty"`

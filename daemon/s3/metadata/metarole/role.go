@@ -374,7 +374,9 @@ func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
 	keys := r.opts.Keys.Latest()
 	defer func() { rep.Keys, rep.UnsavedKeys, rep.KeyFileTrouble = keys.Saved, keys.Unsaved, keys.Trouble }()
 	if run := r.runner.Load(); run != nil {
-		return run.report(ctx, req)
+		rep = run.report(ctx, req)
+		rep.HalfRecovered = !rep.HasMetadata && r.dirs.isHalfRecovered()
+		return rep
 	}
 	found, err := r.dirs.list()
 	if err != nil {

@@ -130,6 +130,9 @@ func phaseOf(have catalog.Metadata, reports []report, led bool) (cluster.NamesPh
 func lostAdvice(reports []report) string {
 	var best report
 	for _, r := range reports {
+		if r.HalfRecovered {
+			return "a recovery of the metadata was interrupted; to finish it, stop " + r.node.MasterHTTP + ", and run weedd recover --names --yes there"
+		}
 		if r.mayRecover() && (best.Error == "" || r.kept() > best.kept()) {
 			best = r
 		}
