@@ -320,9 +320,7 @@ func (d *Daemon) openGossip() (err error) {
 	if d.master != nil {
 		self.MasterHTTP = d.cfg.Reach(d.cfg.Master.HTTP, portOf(d.master.listener))
 		self.Expect = d.cfg.Master.Expect
-		if ip := d.cfg.Master.FloatingAddress; ip.IsValid() {
-			self.Floating = ip.String()
-		}
+		self.Floating = d.configuredFloating()
 	}
 	if d.s3 != nil {
 		self.S3HTTP = d.cfg.Reach(d.cfg.S3.HTTP, portOf(d.s3.listener))
@@ -390,10 +388,8 @@ func (d *Daemon) Run(ctx context.Context) error {
 	if d.s3 != nil {
 		g.Go(func() error { return d.s3.serve(inner) })
 	}
-	if d.Self().Floating != "" {
+	if d.mayFloat() {
 		g.Go(func() error { d.serveFloating(inner); return nil })
-	} else if d.master != nil {
-		withdrawFloatingPlan()
 	}
 	g.Go(func() error { return d.watch(inner) })
 	g.Go(func() error { d.watchIdleDisks(inner); return nil })

@@ -1,8 +1,10 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,19 +23,26 @@ const (
 	keepalivedDir    = "/run/keepalived-weedd" // the script's
 )
 
-var loadedPeers = regexp.MustCompile(`(?m)^MASTERS='([0-9. ]+)'$`)
+var loadedSettings = regexp.MustCompile(`^ADDRESS='([0-9.]+)'\nMASTERS='([0-9. ]+)'`)
+
+// mayFloat reports whether this node may have a floating address. Without master.floating_address, a floating.env
+// may name one for the master of weedd.service.
+func (d *Daemon) mayFloat() bool {
+	return d.master != nil && (d.cfg.Master.FloatingAddress.IsValid() || filepath.Base(RuntimeDir()) == "weedd")
+}
 
 // serveFloating tells the other nodes whether this host has the floating address, and tells weedd-floating
 // of the masters, until ctx ends.
 func (d *Daemon) serveFloating(ctx context.Context) {
 	var told, nftFailure string
 	for {
-		d.announceHolding()
-		if plan := d.floatingPlan(); plan != told && RuntimeDir() != "" {
-			if err := writeFloatingPlan(plan); err != nil {
+		plan := cluster.PlanFloating(d.Self(), d.master.Masters(), d.mesh.Members())
+		d.announceHolding(plan.HasOldMaster)
+		if text := d.floatingPlanText(plan); text != told && RuntimeDir() != "" {
+			if err := writeFloatingPlan(text); err != nil {
 				d.log.Debug("cannot tell weedd-floating of the masters", "err", err)
 			} else {
-				told = plan
+				told = text
 			}
 		}
 		if now := readKeepalivedFile("nft-failure"); now != nftFailure {
@@ -46,19 +55,30 @@ func (d *Daemon) serveFloating(ctx context.Context) {
 	}
 }
 
-func (d *Daemon) announceHolding() {
-	local, err := d.opts.Addresses()
-	if err != nil { // probably out of file descriptors
-		d.log.Debug("cannot list this host's addresses", "err", err)
-		return
+// announceHolding names the address of a floating.env only once no master has 0.5.0, which would hold it in silence.
+func (d *Daemon) announceHolding(hasOldMaster bool) {
+	address, peers := d.configuredFloating(), ""
+	if m := loadedSettings.FindStringSubmatch(readKeepalivedFile("floating.env")); m != nil && (address != "" || !hasOldMaster) {
+		address, peers = cmp.Or(address, m[1]), m[2]
 	}
-	peers := ""
-	if m := loadedPeers.FindStringSubmatch(readKeepalivedFile("floating.env")); m != nil {
-		peers = m[1]
+	isHeld := false
+	if ip, err := netip.ParseAddr(address); err == nil {
+		local, err := d.opts.Addresses()
+		if err != nil { // probably out of file descriptors
+			d.log.Debug("cannot list this host's addresses", "err", err)
+			return
+		}
+		isHeld = slices.Contains(local, ip)
 	}
-	d.mesh.SetSelf(func(n *cluster.Node) {
-		n.Holding, n.VRRPPeers = slices.Contains(local, d.cfg.Master.FloatingAddress), peers
-	})
+	d.mesh.SetSelf(func(n *cluster.Node) { n.Floating, n.Holding, n.VRRPPeers = address, isHeld, peers })
+}
+
+// configuredFloating returns master.floating_address, or "".
+func (d *Daemon) configuredFloating() string {
+	if ip := d.cfg.Master.FloatingAddress; ip.IsValid() {
+		return ip.String()
+	}
+	return ""
 }
 
 // readKeepalivedFile returns "" if the file is missing, or weedd is not run by its unit.
@@ -78,9 +98,8 @@ func (d *Daemon) reportNFT(failure string) {
 	d.log.Warn("nft fails for the floating address; weedd doctor says whether this host can still take it", "err", failure)
 }
 
-// floatingPlan returns the text of the file for weedd-floating.
-func (d *Daemon) floatingPlan() string {
-	plan := cluster.PlanFloating(d.Self(), d.master.Masters(), d.mesh.Members())
+// floatingPlanText returns the text of the file for weedd-floating.
+func (d *Daemon) floatingPlanText(plan cluster.FloatingPlan) string {
 	health, old := "", ""
 	if d.s3 != nil {
 		scheme := "http"
@@ -92,7 +111,7 @@ func (d *Daemon) floatingPlan() string {
 	if plan.HasOldMaster {
 		old = "yes"
 	}
-	return fmt.Sprintf("ADDRESS=%s\nMASTERS=%s\nHEALTH=%s\nOLD=%s\nWAIT=%s\n", d.cfg.Master.FloatingAddress, strings.Join(plan.Peers, " "), health, old, plan.Waits)
+	return fmt.Sprintf("ADDRESS=%s\nMASTERS=%s\nHEALTH=%s\nOLD=%s\nWAIT=%s\n", d.configuredFloating(), strings.Join(plan.Peers, " "), health, old, plan.Waits)
 }
 
 // writeFloatingPlan replaces the file at once. The masters on the disks of one host share it.
@@ -102,11 +121,4 @@ func writeFloatingPlan(plan string) error {
 		return err
 	}
 	return os.Rename(draft, filepath.Join(RuntimeDir(), floatingPlanFile))
-}
-
-// withdrawFloatingPlan removes the file that a start with master.floating_address has left.
-func withdrawFloatingPlan() {
-	if dir := RuntimeDir(); dir != "" {
-		_ = os.Remove(filepath.Join(dir, floatingPlanFile))
-	}
 }

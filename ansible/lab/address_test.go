@@ -33,7 +33,7 @@ func TestAddress(t *testing.T) {
 		{"an upgrade restarts the holder last, and costs no request", r.upgrade, restarted},
 		{"the holder is lost and replaced, and the next one is taken out", r.changeMembers, hostLost},
 		{"a floating.env of 0.5.0 works without master.floating_address", r.releasedFile, restarted},
-		{"with that key, a host is replaced and one is added by hand, and no file is edited", r.changeMembersByHand, hostLost},
+		{"beside that file, a host is replaced and one is added by hand, with only that key", r.changeMembersByHand, hostLost},
 		{"without floating.env, a host that starts beside no leader knows all masters", r.startWithoutLeader, slices.Concat(warnings.Died, warnings.AllStopped)},
 		{"a master whose nft fails says so, and takes the address unless its gate is closed", r.nftFails, append(slices.Clone(restarted), "nft fails")},
 	})

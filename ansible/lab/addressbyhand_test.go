@@ -47,7 +47,9 @@ func (x *story) awaitPrinted(host, command, want string) {
 	})
 }
 
-// installByHand gives a wiped host the package, and the settings of the master model, but no floating.env.
+const setFloatingKey = `/^floating_address/d; /^\[master\]/a floating_address = "` + floating + `"`
+
+// installByHand gives a wiped host the package, the settings of the master model and master.floating_address, but no floating.env.
 func (x *story) installByHand(host, model string) {
 	x.lab("start", host)
 	packages, _ := filepath.Glob(filepath.Join(x.packages, "1", "*.deb"))
@@ -59,16 +61,14 @@ func (x *story) installByHand(host, model string) {
 	x.give(host, deb, `set -e; cat >/tmp/weedd.deb; apt-get update; apt-get install -y --no-install-recommends /tmp/weedd.deb keepalived`)
 	files := x.typed(model, "tar -c --exclude floating.env -C / etc/weedd etc/systemd/system/weedd.service.d")
 	x.give(host, strings.NewReader(files), fmt.Sprintf(`set -e; tar -x -C /
-		sed -i 's/^name = .*/name = "new-%s"/; s/^address = .*/address = "%s"/' /etc/weedd/weedd.toml
+		sed -i 's/^name = .*/name = "new-%s"/; s/^address = .*/address = "%s"/; %s' /etc/weedd/weedd.toml
 		install -d -o weedd -g weedd -m 750 /srv/data/weedd
-		systemctl daemon-reload; systemctl enable --now weedd-floating weedd`, host, addressOf[host]))
+		systemctl daemon-reload; systemctl enable --now weedd-floating weedd`, host, addressOf[host], setFloatingKey))
 }
 
-// changeMembersByHand follows ADDRESS.md and EMERGENCIES.md. The hosts that stay keep their outdated floating.env.
+// changeMembersByHand follows ADDRESS.md and EMERGENCIES.md. The hosts that stay keep their outdated floating.env, and
+// get master.floating_address only afterwards.
 func (r *reader) changeMembersByHand(x *story) {
-	for _, h := range hosts {
-		x.typed(h, `set -e; sed -i '/^floating_address/d; /^\[master\]/a floating_address = "%s"' /etc/weedd/weedd.toml; weedd status --whole --wait 2m; systemctl restart weedd`, floating)
-	}
 	dead := hosts[x.holder()]
 	stay := without(dead)
 	spare := slices.DeleteFunc(slices.Collect(maps.Keys(addressOf)), func(h string) bool { return slices.Contains(hosts, h) })[0]
@@ -82,6 +82,13 @@ func (r *reader) changeMembersByHand(x *story) {
 		x.members(stay)
 		x.wantHolderHeard(added)
 	}
+	for _, h := range hosts {
+		x.typed(h, `set -e; sed -i '%s' /etc/weedd/weedd.toml; weedd status --whole --wait 2m; systemctl restart weedd`, setFloatingKey)
+	}
+	x.typed(stay[0], "sed -i 's/^ADDRESS=.*/ADDRESS=192.168.100.51/' /etc/weedd/floating.env")
+	x.awaitPrinted(stay[0], "weedd doctor", "floating.env has the address 192.168.100.51, which counts instead")
+	x.typed(stay[0], "rm /etc/weedd/floating.env")
+	x.holder()
 }
 
 func (r *reader) startWithoutLeader(x *story) {

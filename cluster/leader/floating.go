@@ -44,7 +44,7 @@ func (m *floatingMonitor) problems(addresses []cluster.ViewFloating, now time.Ti
 		case now.Sub(cmp.Or(m.wrongSince[f.Address], now)) < floatingMoveTime: // keepalived may still be moving it
 		case len(f.Holders) == 0:
 			p := withHeadline(warnProblem(floatingUnheld, "the floating address %s: clients may not be able to connect", f), "the floating address has no holder")
-			out = append(out, withFirstStep(p, "run systemctl start weedd-floating on each master's host; if that runs already, weedd doctor there names the cause"))
+			out = append(out, withFirstStep(p, "run systemctl enable --now weedd-floating on each master's host; if that runs already, weedd doctor there names the cause"))
 		case len(f.Holders) > 1:
 			p := withHeadline(warnProblem(floatingShared, "the floating address %s: its clients' connections may break", f), "the floating address has several holders")
 			out = append(out, withFirstStep(p, "let VRRP (IP protocol 112) pass between these hosts; while a master has 0.5.0, also list all masters in /etc/weedd/floating.env on each"+cluster.Then+"run systemctl restart weedd-floating on each"))

@@ -14,7 +14,7 @@ func (l *lab) holds(id volume.NodeID, holding bool) {
 }
 
 var floatingCases = []problemCase{
-	{is: "floating-address-unheld", says: "systemctl start weedd-floating", cause: func(t *testing.T) (*lab, func()) {
+	{is: "floating-address-unheld", says: "systemctl enable --now weedd-floating", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a", "b")
 		l.holds("a", false)
 		l.isCalled("the floating address has no holder, 1 warning")

@@ -29,7 +29,7 @@ func TestStatusAndMetricsFollowTheFloatingAddress(t *testing.T) {
 				t.Errorf("%s lacks %q; %v", n.Self.MasterHTTP, line, err)
 			}
 		}
-		awaitStatus(a, " --whole", 0, "the floating address has no holder", "systemctl start weedd-floating")
+		awaitStatus(a, " --whole", 0, "the floating address has no holder", "systemctl enable --now weedd-floating")
 
 		a.Holding.Store(true)
 		for _, n := range c.Nodes {
