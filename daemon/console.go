@@ -34,6 +34,6 @@ func (d *Daemon) newConsole() console.Console {
 	signIn := signin.New(sts.Service{Metadata: d.master.store, Issuers: d.issuers, Now: d.access.Now}, d.master.audit)
 	return console.New(console.Options{
 		Gateway: laterGateway{front.TracedAs(d.tracer, s3, s3Route), d}, Port: portOf(d.s3.listener), PublicURL: d.cfg.S3.PublicURL, Now: d.access.Now,
-		Providers: signIn.Providers(), SignIn: signIn.Serve,
+		HasToken: d.cfg.Access.S3Only, Providers: signIn.Providers(), SignIn: signIn.Serve,
 	})
 }

@@ -33,6 +33,7 @@ type Options struct {
 	Port      int              // of S3, for links
 	PublicURL string           // replaces the page's host and Port in links; may be ""
 	Now       func() time.Time // the gateway's clock
+	HasToken  bool             // weedd token prints one
 
 	Providers map[string]string                              // the names of those at which people sign in, by their URLs
 	SignIn    func(http.ResponseWriter, *http.Request) error // nil without the section [s3]
@@ -61,7 +62,7 @@ func contentPolicy(nonce string) string {
 		"require-trusted-types-for 'script'; trusted-types 'none'"
 }
 
-// ServePage sends the page. It has nothing about the cluster but the addresses of S3 and of the providers.
+// ServePage sends the page. It has nothing about the cluster but the addresses of S3 and the ways to sign in.
 func (b Console) ServePage(w http.ResponseWriter, r *http.Request) error {
 	data := struct {
 		Options

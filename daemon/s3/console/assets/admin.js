@@ -1,7 +1,7 @@
 // What the views for admins share.
 import { ask } from './dialog.js';
 import { el, errorBox, field, fill, heading, showWhenReady, textInput } from './dom.js';
-import { callMaster, may, useToken } from './person.js';
+import { callMaster, may, printsToken, useToken } from './person.js';
 
 export { may };
 
@@ -32,9 +32,11 @@ export function adminView(title, draw) {
 // askForToken reports whether the person has given the admin's token.
 export async function askForToken() {
   const input = textInput({ type: 'password', required: true, pattern: '[ -~]+' });
+  const source = printsToken ? ['On a master’s host, ', el('code', {}, 'weedd token'), ' prints it.']
+    : 'This store takes only a token that you have signed with its write key. None is needed if you open the console at localhost on a master’s host.';
   await ask({
     title: 'The admin’s token', action: 'Use the token', run: () => useToken(input.value),
-    body: [el('p', {}, 'On a master’s host, ', el('code', {}, 'weedd token'), ' prints it.'), field('Token', input, 'It is forgotten when you reload or close this tab.')],
+    body: [el('p', {}, source), field('Token', input, 'It is forgotten when you reload or close this tab.')],
   });
   return may.operate;
 }

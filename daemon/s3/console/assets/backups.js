@@ -12,7 +12,8 @@ const timeOr = (text, otherwise) => text ? time(new Date(text)) : otherwise;
 
 export function backupsView() {
   return adminView('Backups', (/** @type {Json} */ { buckets, targets }, /** @type {() => Promise<void>} */ reload) => {
-    const useToken = button('Enter the token…', async () => await askForToken() && reload(), { class: 'link' });
+    const useToken = may.giveToken ? button('Enter the token…', async () => await askForToken() && reload(), { class: 'link' })
+      : ['This address takes none, so use ', el('code', {}, 'weedd s3 target'), ' on a master’s host.'];
     return {
       action: el('div', { class: 'actions' }, iconButton('refresh', 'Refresh', reload), may.operate && button('Add target', () => addTarget(buckets, reload), { class: 'primary' })),
       content: [

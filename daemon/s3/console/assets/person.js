@@ -11,7 +11,7 @@ let token = '';
 let session;
 // What the token or the browser's address gives.
 let isOperator = false, isMonitor = false;
-// A store may have no token, and the console's own port or a proxy may lack the routes for it.
+// The console's own port or a proxy may lack the routes for a token.
 let isTokenAsked = false;
 
 export const may = {
@@ -26,6 +26,8 @@ export const may = {
 
 /** person tells of each change of may by the event "change". */
 export const person = new EventTarget();
+/** Without access.s3_only, weedd token prints none, and a token is one that the operator has signed. */
+export const printsToken = document.body.dataset.hasToken === 'true';
 export const holdsToken = () => token !== '';
 
 /** @param {Session} [next] */

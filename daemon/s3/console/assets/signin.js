@@ -1,7 +1,7 @@
 // The view that asks for a key or the admin's token, or sends a person to a provider.
 import { offerAdminKey } from './adminkey.js';
 import { button, el, errorBox, field, fill, heading, textInput } from './dom.js';
-import { holdsToken, may, useToken } from './person.js';
+import { holdsToken, may, printsToken, useToken } from './person.js';
 import { isBack, leaveFor, providers, sessionsAtHand, visit } from './session.js';
 
 /** @import { Session } from './session.js' */
@@ -67,7 +67,7 @@ export function signInView({ withKey, withSession, withToken, hasEnded, isUpload
   }
 
   const offersKey = holdsToken() || may.operate && !hasEnded;
-  const howToBegin = may.giveToken ? ['give the token from ', el('code', {}, 'weedd token'), ' as the secret.']
+  const howToBegin = may.giveToken && printsToken ? ['give the token from ', el('code', {}, 'weedd token'), ' as the secret.']
     : ['run ', el('code', {}, 'weedd s3 key add NAME --admin'), ' on a master’s host or in its container.'];
   const choices = [
     offersKey && offerAdminKey(withKey, run),
