@@ -78,7 +78,7 @@ type ViewSpace struct {
 	Available int64 `json:"available"` // bytes that copies and shards can take beside the reserves
 	Freeable  int64 `json:"freeable"`  // the part of these that compactions free when it is needed
 	Usable    int64 `json:"usable"`    // bytes of new data that fit into them
-	Copies    int   `json:"copies"`    // in which that data is kept, by the default replication
+	Copies    int   `json:"copies"`    // in which that data is kept: by the replication of S3, or the default one once files are stored by id
 	Even      int64 `json:"even"`      // the part of Available that shards can take, which need as much room on each of several nodes
 }
 

@@ -374,7 +374,7 @@ type DiskReport struct {
 	FreeB   uint64   `json:"free_bytes"`
 	Fenced  string   `json:"fenced,omitempty"` // why nothing is written there; empty when all is well
 	Missing bool     `json:"missing,omitempty"`
-	Device  string   `json:"device,omitempty"` // names the file system, the same for all directories on it; "" when that is not known
+	Device  string   `json:"device,omitempty"` // names the file system as BOOT/NAME, the same for all directories on it; "" when that is not known
 	Full    bool     `json:"full,omitempty"`   // Fenced only for lack of space: nothing new is put there, everything else continues
 	// MinFreeB must be free, besides the room for a compaction, for a full directory to take new files again. It is 0 before 0.6.0.
 	MinFreeB uint64 `json:"min_free_bytes,omitempty"`

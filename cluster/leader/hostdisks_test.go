@@ -427,10 +427,10 @@ func TestTheStatusPromisesAHostOnlyWhenThatIsTrue(t *testing.T) {
 			defer s.mu.Unlock()
 			s.device = device
 		}
-		putOn("first", "a")
-		putOn("first", "c")
-		says(l, "perhaps at risk if a host is lost: nodes with different addresses use the same disk")
-		putOn("second", "c")
+		putOn("first/1", "a")
+		putOn("first/2", "c")
+		says(l, "perhaps at risk if a host is lost: nodes with different addresses run on the same machine")
+		putOn("second/1", "c")
 		says(l, "survives the loss of any one host")
 		l.kill("b")
 		l.kill("c")

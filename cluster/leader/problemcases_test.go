@@ -207,6 +207,12 @@ var nodeCases = []problemCase{
 		return l, func() { l.with("c", func(s *server) { s.behind = false }) }
 	}},
 	{is: "disk-full", when: "during a pause", command: "weedd balance", cause: func(t *testing.T) (*lab, func()) { return nearlyFull(t, true), nil }},
+	{is: "nearly-full", says: "uploads will be refused after about", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		taken := 200 * int64(len(l.cat().Volumes()))
+		l.disks(taken+taken/10, "a")
+		return l, func() { l.disks(taken+taken/8, "a") }
+	}},
 	{is: "uploads-refused", when: "with full disks", says: "free space", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.reports("a", func(r *volume.Report) {

@@ -12,7 +12,10 @@ import (
 	"weedd/volume"
 )
 
-const lossWouldNotFit problemType = "loss-would-not-fit"
+const (
+	lossWouldNotFit problemType = "loss-would-not-fit"
+	nearlyFull      problemType = "nearly-full"
+)
 
 // spaceState is what the last survey has found out about garbage.
 type spaceState struct {
@@ -105,6 +108,39 @@ func usable(room []int64, copies int) int64 {
 		sum, copies = sum-largest, copies-1
 	}
 	return sum / int64(copies)
+}
+
+// mainReplication returns that of most uploads to come: that of S3 while no files are stored by id, and else usual.
+func (t *term) mainReplication(cat *catalog.Catalog, v *cluster.View, usual volume.Placement) volume.Placement {
+	ofS3 := volume.ReservedCollection(cat.Metadata().Store)
+	hasFilesByID := func(g cluster.ViewGroup) bool { return g.Spec.Collection != ofS3 && g.Files > g.Deleted }
+	if !cat.Metadata().IsOpen() || slices.ContainsFunc(v.Summary.Groups, hasFilesByID) {
+		return usual
+	}
+	return cat.Replication(ofS3, t.opt.DefaultReplication)
+}
+
+// nearlyFullProblems warns when nine tenths of what uploads can fill are taken. A node that is down, and a disk
+// that is full or faulty, have problems of their own.
+func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
+	isUnsized := func(d volume.DiskReport) bool { return d.AllB == 0 }
+	isInDoubt := func(n cluster.ViewNode) bool {
+		return !n.Alive || n.Unheard() || hasDiskTrouble(n) || slices.ContainsFunc(n.Disks, isUnsized)
+	}
+	nodes := slices.DeleteFunc(slices.Clone(v.Nodes), func(n cluster.ViewNode) bool { return !n.Alive && isDrained(v, n.ID) })
+	taken := -v.Space.Freeable
+	for _, dir := range v.Summary.Dirs {
+		taken += dir.Disk
+	}
+	if slices.ContainsFunc(nodes, isInDoubt) || len(nodes) < v.Space.Copies || v.Space.Usable*int64(v.Space.Copies) >= taken/9 {
+		return nil
+	}
+	p := warnProblem(nearlyFull, "the store is nearly full: uploads will be refused after about %s more", cluster.Bytes(v.Space.Usable))
+	return []cluster.ViewProblem{withFirstStep(p, "delete files, objects, old versions or open uploads; or add a disk")}
+}
+
+func isDrained(v *cluster.View, node volume.NodeID) bool {
+	return slices.ContainsFunc(v.Drains, func(d cluster.ViewDrain) bool { return d.Node == node && d.Dir == "" })
 }
 
 // fillShortfalls sets ViewNode.Shortfall on a host with the key disks. observed may lack its volumes.

@@ -3,13 +3,14 @@ package leader
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"weedd/cluster"
 	"weedd/volume"
 )
 
 // survival returns View.Survives for a view that has its totals. That is "" for several hosts, and for one host
-// without the key disks if all its data has several copies. usual is the default replication.
+// without the key disks if all its data has several copies. usual is the replication of the next uploads.
 func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 	depending := counted.singleHost
 	isSingle := func(g cluster.ViewGroup) bool { return g.Spec.Placement.Copies() == 1 }
@@ -42,26 +43,27 @@ func survivalOfHosts(v *cluster.View, usual volume.Placement, depending singleHo
 		return "not known yet: the new leader is waiting for reports"
 	case spareMasters(v, voters) < mostOnOne:
 		return "not every lost host: too few masters would be left, so uploads and S3 would stop"
-	case hostsShareADisk(v.Nodes):
-		return "perhaps not every lost host: nodes with different addresses use the same disk of one machine"
+	case hostsShareAMachine(v.Nodes):
+		return "perhaps not every lost host: nodes with different addresses run on the same machine"
 	case lacking > 0:
 		return fmt.Sprintf("perhaps no further host yet: %s %s copies or shards", volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	}
 	return "the loss of any one host"
 }
 
-// hostsShareADisk reports whether nodes that count as different hosts have reported the same file system.
-func hostsShareADisk(nodes []cluster.ViewNode) bool {
-	hostOfDevice := map[string]string{}
+// hostsShareAMachine reports whether nodes that count as different hosts have reported file systems of the same running kernel.
+func hostsShareAMachine(nodes []cluster.ViewNode) bool {
+	hostOfMachine := map[string]string{}
 	for _, n := range nodes {
 		for _, d := range n.Disks {
-			if !n.Alive || d.Device == "" {
+			machine, _, isKnown := strings.Cut(d.Device, "/")
+			if !n.Alive || !isKnown {
 				continue
 			}
-			if other, ok := hostOfDevice[d.Device]; ok && other != hostOf(n.URL) {
+			if other, ok := hostOfMachine[machine]; ok && other != hostOf(n.URL) {
 				return true
 			}
-			hostOfDevice[d.Device] = hostOf(n.URL)
+			hostOfMachine[machine] = hostOf(n.URL)
 		}
 	}
 	return false

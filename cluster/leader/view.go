@@ -88,7 +88,8 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	}
 	const defaultCollection = ""
 	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
-	v.Space = t.space.sum(v.Nodes, usual.Copies(), func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) })
+	main := t.mainReplication(cat, &v, usual)
+	v.Space = t.space.sum(v.Nodes, main.Copies(), func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) })
 	t.fillShortfalls(&v, observed, cat, now)
 
 	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes), catalog: cat,
@@ -106,6 +107,9 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	var noRoom []cluster.ViewProblem
 	if now.Sub(t.began) >= startupGrace { // until then uploads wait for volume servers
 		noRoom = t.checkRoom(cat, observed, usual, adv.causes, now)
+	}
+	if noRoom == nil {
+		noRoom = nearlyFullProblems(&v)
 	}
 
 	names := v.Names()
@@ -129,8 +133,8 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	)
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
 	dropHopelessEstimate(&v)
-	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, usual, counted)
-	v.HostsSurvive = survivalOfHosts(&v, usual, counted.singleHost)
+	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, main, counted)
+	v.HostsSurvive = survivalOfHosts(&v, main, counted.singleHost)
 	v.OutOfReach = adv.findOutOfReach(troubled)
 	adviseOnOutOfReach(&v)
 	adviseOnUnusedFiles(v.Problems)

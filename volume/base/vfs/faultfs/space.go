@@ -30,7 +30,7 @@ func (fs *FS) SetSize(bytes int64) {
 
 var devices atomic.Int64
 
-func newDevice() string { return fmt.Sprint("faultfs/", devices.Add(1)) }
+func newDevice() string { return fmt.Sprint("faultfs-", devices.Add(1)) }
 
 // Used returns how many bytes the files take, including removed ones that are still open.
 func (fs *FS) Used() int64 {
