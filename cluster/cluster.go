@@ -65,7 +65,7 @@ type Node struct {
 	Stranger   string // a host whose gossip it receives, but with another cluster key or none; "" for no such host
 	Denied     string // a host whose deletes over gRPC it has refused lately; "" for no such host
 	LoneWrites uint64 // writes that it has lately acknowledged with one copy, where the replication asks for more
-	Floating   string // master.floating_address, or else that of its floating.env; "" for none
+	Floating   string // that of its floating.env, or else master.floating_address; "" for none
 	Holding    bool   // its host has that address now
 	VRRPPeers  string // the masters that its weedd-floating knows, with spaces between; "" unless that runs
 	OnDisk     bool   // it is one of the nodes of a host with the key disks

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -21,6 +20,8 @@ const (
 	floatingInterval = time.Second
 	floatingPlanFile = "floating"              // in the runtime directory of weedd's unit
 	keepalivedDir    = "/run/keepalived-weedd" // the script's
+
+	floatingSettingsFile = "/etc/weedd/floating.env"
 )
 
 var loadedSettings = regexp.MustCompile(`^ADDRESS='([0-9.]+)'\nMASTERS='([0-9. ]+)'`)
@@ -55,22 +56,33 @@ func (d *Daemon) serveFloating(ctx context.Context) {
 	}
 }
 
-// announceHolding names the address of a floating.env only once no master has 0.5.0, which would hold it in silence.
+// announceHolding names the address that counts on this host: that of a floating.env, or else the configured one. Beside
+// a master of 0.5.0, which may hold the former in silence, only a holder names it.
 func (d *Daemon) announceHolding(hasOldMaster bool) {
 	address, peers := d.configuredFloating(), ""
-	if m := loadedSettings.FindStringSubmatch(readKeepalivedFile("floating.env")); m != nil && (address != "" || !hasOldMaster) {
-		address, peers = cmp.Or(address, m[1]), m[2]
-	}
-	isHeld := false
-	if ip, err := netip.ParseAddr(address); err == nil {
-		local, err := d.opts.Addresses()
-		if err != nil { // probably out of file descriptors
-			d.log.Debug("cannot list this host's addresses", "err", err)
-			return
+	if m := loadedSettings.FindStringSubmatch(readKeepalivedFile("floating.env")); m != nil {
+		peers = m[2]
+		if _, err := os.Stat(floatingSettingsFile); err == nil {
+			address = m[1]
 		}
-		isHeld = slices.Contains(local, ip)
+	}
+	isHeld, err := d.holds(address)
+	if err != nil { // probably out of file descriptors
+		d.log.Debug("cannot list this host's addresses", "err", err)
+		return
+	}
+	if hasOldMaster && !isHeld {
+		address = d.configuredFloating()
 	}
 	d.mesh.SetSelf(func(n *cluster.Node) { n.Floating, n.Holding, n.VRRPPeers = address, isHeld, peers })
+}
+
+func (d *Daemon) holds(address string) (bool, error) {
+	if address == "" {
+		return false, nil
+	}
+	local, err := d.opts.Addresses()
+	return slices.ContainsFunc(local, func(ip netip.Addr) bool { return ip.String() == address }), err
 }
 
 // configuredFloating returns master.floating_address, or "".

@@ -46,7 +46,10 @@ func (d *Daemon) registerMetrics() {
 		Name: "weedd_lone_writes_total", Help: "Writes that this node has acknowledged with one copy, although their replication asks for more.",
 	}, func() float64 { return float64(d.loneWrites.total.Load()) }))
 	if address := d.Self().Floating; address != "" {
-		d.registerGauge("weedd_floating_address_held", "1 while this master's host has master.floating_address.", prometheus.Labels{"address": address}, func() float64 { return oneIf(d.Self().Holding) })
+		d.registerGauge("weedd_floating_address_held", "1 while this master's host has master.floating_address.", prometheus.Labels{"address": address}, func() float64 {
+			self := d.Self()
+			return oneIf(self.Holding && self.Floating == address)
+		})
 	}
 	d.metrics.MustRegister(d.certs.Collectors()...)
 	d.registerWaiting("memory", d.uploads.Waiting)

@@ -36,6 +36,7 @@ func TestAddress(t *testing.T) {
 		{"beside that file, a host is replaced and one is added by hand, with only that key", r.changeMembersByHand, hostLost},
 		{"without floating.env, a host that starts beside no leader knows all masters", r.startWithoutLeader, slices.Concat(warnings.Died, warnings.AllStopped)},
 		{"a master whose nft fails says so, and takes the address unless its gate is closed", r.nftFails, append(slices.Clone(restarted), "nft fails")},
+		{"a recovered master holds the address alone, also after a reboot", r.recoverAlone, slices.Concat(hostLost, warnings.AllStopped)},
 	})
 }
 

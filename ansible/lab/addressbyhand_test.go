@@ -85,8 +85,10 @@ func (r *reader) changeMembersByHand(x *story) {
 	for _, h := range hosts {
 		x.typed(h, `set -e; sed -i '%s' /etc/weedd/weedd.toml; weedd status --whole --wait 2m; systemctl restart weedd`, setFloatingKey)
 	}
+	x.awaitPrinted(stay[0], "weedd doctor", "floating.env lacks master "+addressOf[spare])
 	x.typed(stay[0], "sed -i 's/^ADDRESS=.*/ADDRESS=192.168.100.51/' /etc/weedd/floating.env")
 	x.awaitPrinted(stay[0], "weedd doctor", "floating.env has the address 192.168.100.51, which counts instead")
+	x.awaitPrinted(stay[0], "grep ^MASTERS /run/keepalived-weedd/floating.env", addressOf[spare])
 	x.typed(stay[0], "rm /etc/weedd/floating.env")
 	x.holder()
 }
@@ -123,4 +125,21 @@ func (r *reader) nftFails(x *story) {
 	}
 	x.typed(broken, "rm /usr/local/sbin/nft")
 	x.awaitPrinted(broken, "ip -oneline address", floating)
+}
+
+// recoverAlone follows "A lost majority of masters" in root's home. The other masters return without their state.
+func (r *reader) recoverAlone(x *story) {
+	survivor := hosts[0]
+	for _, h := range hosts {
+		x.typed(h, "systemctl stop weedd")
+	}
+	x.typed(survivor, "cd /root && runuser -u weedd -- weedd recover --yes")
+	x.lab("reboot", survivor)
+	x.awaitPrinted(survivor, "ip -oneline address", floating)
+	for _, h := range without(survivor) {
+		x.typed(h, "mv /var/lib/weedd/raft /var/lib/weedd/raft.old && systemctl start weedd")
+	}
+	if holder := hosts[x.holder()]; holder != survivor {
+		x.t.Errorf("the address has moved to %s", holder)
+	}
 }
