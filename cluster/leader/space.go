@@ -9,6 +9,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
+	"weedd/cluster/summary"
 	"weedd/volume"
 )
 
@@ -108,6 +109,24 @@ func usable(room []int64, copies int) int64 {
 		sum, copies = sum-largest, copies-1
 	}
 	return sum / int64(copies)
+}
+
+// addDeletedObjects counts the bytes of deleted objects, whose blobs are removed early when uploads need the room.
+func (t *term) addDeletedObjects(v *cluster.View) {
+	if v.S3 == nil || v.S3.Contents == nil || !t.compactsByItself() {
+		return
+	}
+	objects := v.S3.Contents
+	if objects.GarbageHeld || objects.Undeletable != "" || objects.AheadSeconds > 0 {
+		return
+	}
+	hasNoBlobs := func(g cluster.ViewGroup) bool { return g.Spec.Collection != volume.ReservedCollection(v.S3.Store) }
+	blobs := summary.Total(slices.DeleteFunc(slices.Clone(v.Summary.Groups), hasNoBlobs))
+	freed := int64(float64(blobs.Disk) * min(float64(objects.GarbageBytes)/float64(max(blobs.Bytes, 1)), 1))
+	v.Space.Freeable += freed
+	v.Space.Available += freed
+	v.Space.Even += freed
+	v.Space.Usable += freed / int64(v.Space.Copies)
 }
 
 // mainReplication returns that of most uploads to come: that of S3 while no files are stored by id, and else usual.

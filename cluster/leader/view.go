@@ -90,6 +90,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
 	main := t.mainReplication(cat, &v, usual)
 	v.Space = t.space.sum(v.Nodes, main.Copies(), func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) })
+	t.addDeletedObjects(&v)
 	t.fillShortfalls(&v, observed, cat, now)
 
 	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes), catalog: cat,

@@ -386,6 +386,24 @@ func TestAFewDeletionsGiveSpaceBackOnAFullDisk(t *testing.T) {
 	})
 }
 
+func TestDeletedObjectsCountAsUsableSpaceBeforeTheirBlobsAreRemoved(t *testing.T) {
+	inScaledCluster(t, 3, byS3, func(a *application) {
+		const objects, size = 40, 128 << 10
+		for i := range objects {
+			if err := a.put(i); err != nil {
+				a.t.Fatal(err)
+			}
+		}
+		a.keep(0)
+		a.c.AwaitView("their bytes are counted for both copies", func(v cluster.View) error {
+			if v.S3.Contents == nil || v.S3.Contents.GarbageBytes != objects*size || v.Space.Freeable < 2*objects*size || v.Space.Freeable > 3*objects*size {
+				return fmt.Errorf("%+v with %+v", v.Space, v.S3.Contents)
+			}
+			return nil
+		})
+	})
+}
+
 func TestAFileThatFitsOnNoDiskIsRefusedSoon(t *testing.T) {
 	inScaledCluster(t, 1, byNewID, func(a *application) {
 		a.awaitUpload()
