@@ -495,9 +495,11 @@ func (d *Daemon) DoctorReasons() []string {
 
 // doctorState returns what this node tells `weedd doctor`.
 func (d *Daemon) doctorState() doctor.State {
+	self := d.Self()
 	s := doctor.State{
 		Now: time.Now().UnixNano(), Node: string(d.dir.Node()), Release: d.opts.Version, ClusterID: d.dir.ClusterID(),
-		Reasons: d.DoctorReasons(), Strangers: d.mesh.WrongKeyHosts(), Limits: doctor.OwnLimits(d.opts.Memory), Floating: d.Self().Floating,
+		Reasons: d.DoctorReasons(), Strangers: d.mesh.WrongKeyHosts(), Limits: doctor.OwnLimits(d.opts.Memory),
+		Floating: self.Floating, Holding: self.Holding,
 	}
 	if d.master != nil {
 		s.Removed = d.master.RemovedNodes()

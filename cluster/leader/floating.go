@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	floatingUnheld problemType = "floating-address-unheld"
-	floatingShared problemType = "floating-address-shared"
+	floatingUnheld  problemType = "floating-address-unheld"
+	floatingShared  problemType = "floating-address-shared"
+	floatingDiffers problemType = "floating-address-differs"
 )
 
 // floatingMoveTime is how long a floating address may have no holder, or several. keepalived leaves a
 // frozen master within 8 s, and gossip takes some more to tell.
 const floatingMoveTime = 15 * time.Second
 
-// floatingMonitor times the floating addresses that have no holder, or several. It is safe for concurrent use.
+// floatingMonitor times the floating addresses that have no holder, several, or a rival address. It is safe for concurrent use.
 type floatingMonitor struct {
 	mu         sync.Mutex
 	wrongSince map[string]time.Time
@@ -27,8 +28,9 @@ func (m *floatingMonitor) update(members []cluster.Node, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	since := map[string]time.Time{}
-	for _, f := range cluster.FloatingAddresses(members) {
-		if len(f.Holders) != 1 {
+	addresses := cluster.FloatingAddresses(members)
+	for _, f := range addresses {
+		if len(f.Holders) != 1 || len(addresses) > 1 {
 			since[f.Address] = cmp.Or(m.wrongSince[f.Address], now)
 		}
 	}
@@ -42,6 +44,10 @@ func (m *floatingMonitor) problems(addresses []cluster.ViewFloating, now time.Ti
 	for _, f := range addresses {
 		switch {
 		case now.Sub(cmp.Or(m.wrongSince[f.Address], now)) < floatingMoveTime: // keepalived may still be moving it
+		case len(addresses) > 1: // they share one router of VRRP
+			p := warnProblem(floatingDiffers, "the masters have different floating addresses, %s and %s: connections to both may break", addresses[0].Address, addresses[1].Address)
+			p = withHeadline(p, "the floating addresses differ")
+			return []cluster.ViewProblem{withFirstStep(p, "write the same master.floating_address on all masters, and restart them one at a time; correct or remove /etc/weedd/floating.env where it has another")}
 		case len(f.Holders) == 0:
 			p := withHeadline(warnProblem(floatingUnheld, "the floating address %s: clients may not be able to connect", f), "the floating address has no holder")
 			out = append(out, withFirstStep(p, "run systemctl enable --now weedd-floating on each master's host; if that runs already, weedd doctor there names the cause"))

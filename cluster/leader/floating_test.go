@@ -27,6 +27,13 @@ var floatingCases = []problemCase{
 		l.kill("b")
 		return l, func() { l.holds("a", true) }
 	}},
+	{is: "floating-address-differs", says: "10.0.0.50 and 10.0.0.51", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a", "b")
+		l.holds("a", true)
+		l.gossip("b", func(n *cluster.Node) { n.Floating, n.Holding = "10.0.0.51", true })
+		l.isCalled("the floating addresses differ, 1 warning")
+		return l, func() { l.holds("b", false) }
+	}},
 	{is: "floating-address-shared", says: "10.0.0.50 is held by a and b", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a", "b")
 		l.holds("a", true)

@@ -162,13 +162,16 @@ func TestFindings(t *testing.T) {
 		"floating uncertified":      {func(f *Facts) { f.Floating.Uncertified = true }, warn, "not valid for the floating address", "also names it"},
 		"floating without S3":       {func(f *Facts) { f.Floating.S3Host = "10.0.0.1" }, warn, "S3 listens only at 10.0.0.1", "only the port in s3.http"},
 		"floating differs":          {other(func(o *Other) { o.State.Floating = "10.0.0.51" }), warn, "10.0.0.50 here and 10.0.0.51 at 10.0.0.2:9333", "same address"},
-		"floating only here":        {other(func(o *Other) { o.State.Floating = "" }), warn, "and not set at", "same address"},
-		"floating unhealthy":        {func(f *Facts) { f.Floating.Troubles = []string{"its check fails"} }, warn, "weedd-floating: its check fails", "journalctl -u weedd-floating"},
-		"keepalived off":            {func(f *Facts) { f.Floating.Keepalived.Active = "failed" }, warn, "weedd-floating is not running", "enable --now weedd-floating"},
-		"keepalived disabled":       {func(f *Facts) { f.Floating.Keepalived.Enabled = false }, warn, "does not start at boot", "enable --now weedd-floating"},
-		"a disk is not ready":       {func(f *Facts) { f.DiskReasons = map[string][]string{"/srv/1": {"starting"}} }, fail, "disk /srv/1 is not ready: starting", "weedd status"},
-		"the daemon is silent":      {func(f *Facts) { f.Self = nil }, info, "whether weedd is ready", "weedd status"},
-		"not ready":                 {func(f *Facts) { f.Self.Reasons = []string{"no master leads"} }, fail, "not ready: no master leads", "weedd status"},
+		"floating twice": {func(f *Facts) {
+			f.Self.Floating, f.Self.Holding, f.Others[0].State.Holding = "10.0.0.50", true, true
+		}, warn, "10.0.0.50 is held by 10.0.0.1 and 10.0.0.2", "IP protocol 112"},
+		"floating only here":   {other(func(o *Other) { o.State.Floating = "" }), warn, "and not set at", "same address"},
+		"floating unhealthy":   {func(f *Facts) { f.Floating.Troubles = []string{"its check fails"} }, warn, "weedd-floating: its check fails", "journalctl -u weedd-floating"},
+		"keepalived off":       {func(f *Facts) { f.Floating.Keepalived.Active = "failed" }, warn, "weedd-floating is not running", "enable --now weedd-floating"},
+		"keepalived disabled":  {func(f *Facts) { f.Floating.Keepalived.Enabled = false }, warn, "does not start at boot", "enable --now weedd-floating"},
+		"a disk is not ready":  {func(f *Facts) { f.DiskReasons = map[string][]string{"/srv/1": {"starting"}} }, fail, "disk /srv/1 is not ready: starting", "weedd status"},
+		"the daemon is silent": {func(f *Facts) { f.Self = nil }, info, "whether weedd is ready", "weedd status"},
+		"not ready":            {func(f *Facts) { f.Self.Reasons = []string{"no master leads"} }, fail, "not ready: no master leads", "weedd status"},
 	} {
 		f := fit()
 		c.change(&f)

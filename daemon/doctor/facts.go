@@ -75,7 +75,8 @@ type State struct {
 	Strangers []string `json:"strangers,omitempty"` // hosts that it hears with another cluster key
 	Members   []Member `json:"members"`             // all members of the cluster, including itself
 	Limits    Limits   `json:"limits"`
-	Floating  string   `json:"floating,omitempty"` // master.floating_address
+	Floating  string   `json:"floating,omitempty"` // see cluster.Node
+	Holding   bool     `json:"holding,omitempty"`  // its host has that address
 
 	Removed []cluster.NodeID `json:"removed,omitempty"` // members that are down, and have been taken out of the cluster; only a master knows them
 }

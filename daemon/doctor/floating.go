@@ -74,10 +74,30 @@ func aboutFloating(cfg config.Config, local []net.Addr) Floating {
 	return f
 }
 
+// floatingHolders lists the hosts that hold the floating address of this one.
+func floatingHolders(f Facts) (hosts []string) {
+	if f.Self == nil {
+		return nil
+	}
+	if f.Self.Holding {
+		hosts = append(hosts, f.Address)
+	}
+	for _, o := range f.Others {
+		if o.State != nil && o.State.Holding && o.State.Floating == f.Self.Floating {
+			hosts = append(hosts, o.Host())
+		}
+	}
+	return distinct(hosts)
+}
+
 func checkFloating(f Facts, found *findings) {
 	a := f.Floating
 	for _, trouble := range a.Troubles {
 		found.warn("weedd-floating: "+trouble, "it goes on by itself once that is mended; its log: journalctl -u weedd-floating -n 50")
+	}
+	if holders := floatingHolders(f); len(holders) > 1 {
+		found.warn(fmt.Sprintf("the floating address %s is held by %s: its clients' connections may break", f.Self.Floating, strings.Join(holders, " and ")),
+			"let VRRP (IP protocol 112) pass between these hosts; weedd status has the other causes")
 	}
 	if a.Address == "" {
 		return
@@ -93,10 +113,14 @@ func checkFloating(f Facts, found *findings) {
 	if a.S3Host != "" {
 		found.warn(fmt.Sprintf("S3 listens only at %s, so the floating address %s does not reach it", a.S3Host, a.Address), "write only the port in s3.http, then: "+safeRestart)
 	}
+	inUse := a.Address
+	if f.Self != nil {
+		inUse = cmp.Or(f.Self.Floating, inUse) // a floating.env may have another
+	}
 	for _, o := range f.Others {
-		if o.Master != "" && o.State != nil && o.State.Floating != a.Address {
-			found.warn(fmt.Sprintf("master.floating_address is %s here and %s at %s: the status cannot tell who holds it", a.Address, cmp.Or(o.State.Floating, "not set"), o.Name()),
-				"write the same address on all masters, then on each in turn: "+safeRestart)
+		if o.Master != "" && o.State != nil && o.State.Floating != inUse {
+			found.warn(fmt.Sprintf("the floating address is %s here and %s at %s", inUse, cmp.Or(o.State.Floating, "not set"), o.Name()),
+				"correct or remove /etc/weedd/floating.env where it has another; write the same address in master.floating_address on all masters, then on each in turn: "+safeRestart)
 		}
 	}
 	if u := a.Keepalived; u.Name != "" && (u.Active != "active" || !u.Enabled) {
