@@ -56,8 +56,9 @@ func (d *Daemon) serveFloating(ctx context.Context) {
 	}
 }
 
-// announceHolding names the address that counts on this host: that of a floating.env, or else the configured one. Beside
-// a master of 0.5.0, which may hold the former in silence, only a holder names it.
+// announceHolding names the address that counts on this host: that of a floating.env, or else the configured one.
+// A master of 0.5.0 may hold the file's address without saying so. While there is one, only a holder names that
+// address, or the status would warn that nobody has it.
 func (d *Daemon) announceHolding(hasOldMaster bool) {
 	address, peers := d.configuredFloating(), ""
 	if m := loadedSettings.FindStringSubmatch(readKeepalivedFile("floating.env")); m != nil {

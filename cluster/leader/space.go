@@ -129,7 +129,7 @@ func (t *term) addDeletedObjects(v *cluster.View) {
 	v.Space.Usable += freed / int64(v.Space.Copies)
 }
 
-// mainReplication returns that of most uploads to come: that of S3 while no files are stored by id, and else usual.
+// mainReplication returns the replication of S3 while the store has no files by id, and otherwise usual.
 func (t *term) mainReplication(cat *catalog.Catalog, v *cluster.View, usual volume.Placement) volume.Placement {
 	ofS3 := volume.ReservedCollection(cat.Metadata().Store)
 	hasFilesByID := func(g cluster.ViewGroup) bool { return g.Spec.Collection != ofS3 && g.Files > g.Deleted }
