@@ -34,17 +34,12 @@ func (p *planner) rejoinForRepair(vol *Volume) (Step, bool) {
 	if !vol.hasBadFiles() || len(e.InSync) >= e.Copies() {
 		return Step{}, false
 	}
-	for _, c := range p.healthyStrays(vol) {
-		h, r, node := c.holder, c.report, p.byID[c.holder.Node]
-		// A copy that has the present epoch was compared with the primary in it, and may have been removed as unfit.
-		canFollow := r.Generation == e.Generation && r.Epoch < e.Epoch && hasPrefix(r) // it has missed no compaction, and is whole
-		if !canFollow || node.Drain.Node || node.Drain.Has(r.Dir) {
-			continue
-		}
+	for _, c := range p.formerCopies(vol) {
+		h, r := c.holder, c.report
 		isInTheWay := func(o volume.Holder) bool {
 			other := vol.exactReport(o)
 			atLeastAsGood := slices.Contains(e.InSync, o) || other != nil && other.Size >= r.Size
-			return o.Copy == h.Copy || o.Node == h.Node && atLeastAsGood
+			return o.Node == h.Node && atLeastAsGood
 		}
 		if !slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), isInTheWay) {
 			d := p.draftOf(vol)

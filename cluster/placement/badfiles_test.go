@@ -40,7 +40,7 @@ func TestAStrayCopyJoinsToRepairAFile(t *testing.T) {
 		if len(steps) != 1 || slices.Contains(steps[0].Change.Next.Joining, h) {
 			t.Fatalf("once it is found to differ, it keeps the place of a new copy: %+v", steps)
 		}
-		*vol.Entry, v.Strays, vol.Unfit, vol.Copies = steps[0].Change.Next, []placement.Stray{{Node: node, Report: &stray}}, nil, vol.Copies[1:]
+		*vol.Entry, v.Strays, vol.Unfit, vol.Copies = steps[0].Change.Next, []placement.Stray{{Node: node, Report: &stray, Unfit: true}}, nil, vol.Copies[1:]
 		if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 0 {
 			t.Errorf("it joins again: %+v", steps)
 		}

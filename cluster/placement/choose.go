@@ -179,13 +179,22 @@ func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	if nodes := c.findFullLayout(req, hasSlot); nodes != nil {
 		return nodes, nil
 	}
-	availableLater := func(s *candidate) bool { return !s.Alive && s.isStaying() || hasSlot(s) }
+	othersAreFull := c.findFullLayout(req, (*candidate).acceptsCopies) != nil
+	availableLater := func(s *candidate) bool {
+		return hasSlot(s) || !s.Alive && s.isStaying() && (!othersAreFull || s.mayReturnWithRoom(req.Spec.Disk))
+	}
 	if c.findFullLayout(req, availableLater) != nil {
 		if nodes := c.findPartialLayout(req, hasSlot, availableLater); nodes != nil {
 			return nodes, nil
 		}
 	}
 	return nil, c.errNoLayout(req)
+}
+
+// mayReturnWithRoom reports whether a node that is down had room at its last report. Without a report a host may have
+// some. One of a host's disks is taken for as full as the others, since its store would refuse a single copy anyway.
+func (s *candidate) mayReturnWithRoom(disk volume.DiskType) bool {
+	return s.freeSlots[disk] > 0 || len(s.Disks) == 0 && !s.OnDisk
 }
 
 // findFullLayout returns a node for every copy that the placement of req asks for, the primary first, or nil

@@ -221,6 +221,10 @@ func (d *draft) addMissingCopies() {
 		}
 	}
 	for missing := d.next.Spec.Placement.Copies() - len(staying); missing > 0; missing-- {
+		if node, ok := d.rejoinFormerCopy(staying); ok {
+			staying, holders = append(staying, node), slices.Concat(holders, d.next.Joining)
+			continue
+		}
 		node, ok := d.chooseNodeForCopy(staying, holders)
 		if !ok { // a copy in a drained directory can still move to another one on its node
 			old, moves := d.findMoveWithinNode(staying)

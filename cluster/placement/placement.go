@@ -79,6 +79,7 @@ type Node struct {
 	PredatesS3      bool              // it is ready, and its build neither guards nor serves a reserved collection
 	SupportsRestore bool              // its build can hold a volume that is being restored
 	RefusesDamage   bool              // it is ready, and its build can neither send nor take a damaged record (rule R32)
+	OnDisk          bool              // it is one of the nodes of a host with the key disks
 	Reported        bool              // all its copies are known: it has a heartbeat that began with a full report
 }
 
@@ -120,6 +121,7 @@ type Stray struct {
 	EarlierLife bool
 	// Partial says that an abandoned restore has left the copy incomplete. It is deleted (rule R27).
 	Partial bool
+	Unfit   bool // in this term, a primary has found that it cannot follow
 }
 
 // Settings are the operator's limits and timeouts. The zero value means the defaults.

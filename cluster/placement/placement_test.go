@@ -61,6 +61,11 @@ func TestChoose(t *testing.T) {
 		n.Lost, n.Replaced = true, true
 		return n
 	}
+	besideAFullOne := func(away placement.Node) []placement.Node {
+		return []placement.Node{node("a/r/1", 9), node("a/r/2", 0), gone(away, 1)}
+	}
+	unheardHost, unheardDisk := node("a/r/3", 0), node("a/r/3", 0)
+	unheardHost.Disks, unheardDisk.Disks, unheardDisk.OnDisk = nil, nil, true
 	tests := []struct {
 		name  string
 		nodes []placement.Node
@@ -94,6 +99,10 @@ func TestChoose(t *testing.T) {
 		{"001 with one of two nodes away makes do with one", append(nodes("a/r/1"), gone(node("a/r/2", 0), 1)), "001", placement.GrowRequest{}, "1", nil},
 		{"001 makes do with one where the other will be", append(nodes("a/r/1", "a/s/3", "a/t/4", "b/r/5"), gone(node("a/r/2", 0), 1)), "001", placement.GrowRequest{}, "1", nil},
 		{"001 does not count on a node that was replaced", []placement.Node{node("a/r/1", 9), node("a/r/2", 0), replaced("a/r/3")}, "001", placement.GrowRequest{}, "does not fit", volume.ErrNoSpace},
+		{"001 counts on a node that had room", besideAFullOne(node("a/r/3", 9)), "001", placement.GrowRequest{}, "1", nil},
+		{"but not on one that was full too", besideAFullOne(node("a/r/3", 0)), "001", placement.GrowRequest{}, "does not fit", placement.ErrAway},
+		{"001 counts on a host that has not reported", besideAFullOne(unheardHost), "001", placement.GrowRequest{}, "1", nil},
+		{"but not on such a disk", besideAFullOne(unheardDisk), "001", placement.GrowRequest{}, "does not fit", placement.ErrAway},
 		{"a node that was replaced is no third one", append(nodes("a/r/1", "a/r/2"), replaced("a/r/3")), "002", placement.GrowRequest{}, "0 are down", volume.ErrUnsatisfiable},
 		{"002 with one of three away makes do with two", append(nodes("a/r/1", "a/r/2"), gone(node("a/r/3", 0), 1)), "002", placement.GrowRequest{}, "1 2", nil},
 		{"002 with two of three away cannot be written", append(nodes("a/r/1"), gone(node("a/r/2", 9), 1), gone(node("a/r/3", 9), 1)), "002", placement.GrowRequest{}, "2 are down", placement.ErrAway},

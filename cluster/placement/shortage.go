@@ -55,14 +55,14 @@ type storedCopy struct {
 func Shortages(v View, settings Settings, threshold float64) (out []Shortage) {
 	settings = settings.WithDefaults()
 	c := newCandidates(View{Nodes: v.Nodes})
-	copies := c.copiesOnTightDisks(v)
+	copies, strayBytes := c.copiesOnTightDisks(v), c.bytesOfStrays(v.Strays)
 	for _, s := range c.all {
 		for _, d := range s.Disks {
 			here, mayBeShort := copies[fileSystemOf(s.ID, d)] // copies has a key for each such file system
 			if !mayBeShort || !s.Alive {
 				continue
 			}
-			shortage, largest := Shortage{Node: s.ID, Disk: d}, int64(0)
+			shortage, largest := Shortage{Node: s.ID, Disk: d, Stored: strayBytes[fileSystemOf(s.ID, d)]}, int64(0)
 			for _, stored := range here {
 				shortage.Stored += stored.report.OnDisk()
 				largest = max(largest, stored.report.Stats().CompactedSize())
@@ -80,6 +80,17 @@ func Shortages(v View, settings Settings, threshold float64) (out []Shortage) {
 // is not known counts as a file system of its own.
 func fileSystemOf(node volume.NodeID, d volume.DiskReport) string {
 	return cmp.Or(d.Device, string(node)+"\n"+d.Dir)
+}
+
+// bytesOfStrays adds up the copies that no entry names, by file system.
+func (c *candidates) bytesOfStrays(strays []Stray) map[string]int64 {
+	bytes := map[string]int64{}
+	for _, s := range strays {
+		if d, ok := c.diskAt(Location{Node: s.Node, Dir: s.Report.Dir}); ok {
+			bytes[fileSystemOf(s.Node, d)] += s.Report.OnDisk()
+		}
+	}
+	return bytes
 }
 
 // copiesOnTightDisks lists the copies on each file system that may be short of space.
@@ -193,8 +204,15 @@ func (c *candidates) disksWithoutRoom(vol *Volume, size int64) (out []Obstacle) 
 }
 
 func (c *candidates) diskOfCopy(vol *Volume, h volume.Holder) (volume.DiskReport, bool) {
-	if s, r := c.byID[h.Node], vol.reportFrom(h.Node); s != nil && r != nil {
-		if i := slices.IndexFunc(s.Disks, func(d volume.DiskReport) bool { return d.Dir == r.Dir }); i >= 0 {
+	if r := vol.reportFrom(h.Node); r != nil {
+		return c.diskAt(Location{Node: h.Node, Dir: r.Dir})
+	}
+	return volume.DiskReport{}, false
+}
+
+func (c *candidates) diskAt(at Location) (volume.DiskReport, bool) {
+	if s := c.byID[at.Node]; s != nil {
+		if i := slices.IndexFunc(s.Disks, func(d volume.DiskReport) bool { return d.Dir == at.Dir }); i >= 0 {
 			return s.Disks[i], true
 		}
 	}

@@ -78,10 +78,11 @@ type node struct {
 	fullInTerm        bool   // a full report has arrived in this term, on any stream
 	confirmedDecision uint64 // the last decision that it has confirmed, see volume.Report
 	copies            map[volume.ID]*volume.CopyReport
-	named             idSet       // volumes whose entries name it
-	strays            idSet       // volumes of which it reports a stray
-	unconfirmed       idSet       // copies that the full report under way has not named yet
-	blocked           []volume.ID // volumes of which it cannot hold a copy
+	named             idSet                       // volumes whose entries name it
+	strays            idSet                       // volumes of which it reports a stray
+	lastUnfit         map[volume.ID]volume.CopyID // see MarkUnfit; kept after the entry has dropped the copy
+	unconfirmed       idSet                       // copies that the full report under way has not named yet
+	blocked           []volume.ID                 // volumes of which it cannot hold a copy
 	disks             []volume.DiskReport
 	aside             []volume.SetAside
 	cutTails          []volume.CutTail
@@ -113,7 +114,8 @@ func New(set Settings, now time.Time) *Map {
 func (m *Map) nodeLocked(id volume.NodeID) *node {
 	n := m.nodes[id]
 	if n == nil {
-		n = &node{info: cluster.Node{ID: id}, copies: map[volume.ID]*volume.CopyReport{}, named: idSet{}, strays: idSet{}}
+		n = &node{info: cluster.Node{ID: id}, copies: map[volume.ID]*volume.CopyReport{}, named: idSet{}, strays: idSet{},
+			lastUnfit: map[volume.ID]volume.CopyID{}}
 		m.nodes[id] = n
 	}
 	return n
@@ -423,7 +425,7 @@ const copiesDamageVersion = 5
 
 // placementNodeLocked returns n as package placement sees it, without its drains.
 func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
-	p := placement.Node{Node: n.info.Volume(), Alive: m.trackAliveLocked(n, now), Disks: n.disks}
+	p := placement.Node{Node: n.info.Volume(), Alive: m.trackAliveLocked(n, now), Disks: n.disks, OnDisk: n.info.OnDisk}
 	if !p.Alive {
 		p.AwayFor = max(now.Sub(n.awaySince), 1) // 0 would say that it is there
 		p.Lost = n.lost || n.isReplaced() && !m.awaitsSuccessorLocked(n, now)
@@ -565,6 +567,7 @@ func (m *Map) MarkUnfit(id volume.ID, copies []volume.Holder) (news bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, h := range copies {
+		m.nodeLocked(h.Node).lastUnfit[id] = h.Copy
 		if !slices.Contains(m.unfit[id], h) {
 			m.unfit[id] = append(slices.Clip(m.unfit[id]), h)
 			m.join.noteChanged(id)
@@ -634,7 +637,8 @@ func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.S
 			}
 			deleted := !known && cat.Deleted(vid)
 			out = append(out, placement.Stray{Node: id, Report: r, Deleted: deleted, Forgotten: deleted && cat.KeepsCopy(vid, r.Epoch),
-				EarlierLife: known && isEarlierLife(cat, e, r), Partial: placement.IsPartial(cat.Abandoned(vid), r)})
+				EarlierLife: known && isEarlierLife(cat, e, r), Partial: placement.IsPartial(cat.Abandoned(vid), r),
+				Unfit: !r.IsForeign() && n.lastUnfit[vid] == r.Copy})
 		}
 	}
 	return out

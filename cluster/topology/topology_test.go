@@ -328,6 +328,12 @@ func TestWhatAPrimaryCondemnsIsUnfitUntilItIsReplaced(t *testing.T) {
 	if v := m.View(cat, at(0)).Volumes[0]; len(v.Unfit) != 0 {
 		t.Errorf("replaced: %+v", v.Unfit)
 	}
+	for id, want := range map[volume.CopyID]bool{bad.Copy: true, 9: false} {
+		m.Report(m.Attach("o", at(0)), volume.Report{Node: "o", Full: true, Copies: []volume.CopyReport{{Volume: 1, Copy: id}}}, at(0))
+		if s := m.Strays(cat, "o"); len(s) != 1 || s[0].Unfit != want {
+			t.Errorf("copy %s as a stray: %+v", id, s)
+		}
+	}
 	if !m.MarkUnfit(1, []volume.Holder{bad}) {
 		t.Error("it was not forgotten")
 	}

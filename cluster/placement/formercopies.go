@@ -1,0 +1,55 @@
+package placement
+
+import (
+	"slices"
+
+	"weedd/volume"
+)
+
+// An entry forgets a copy whose disk cannot be reached. If that disk returns, the copy joins again and catches up, like
+// one whose node was down (rule R11). A new copy would need the room once more, since the former one stays until the
+// volume is whole (rule R14).
+
+// formerCopies lists the copies of vol that its entry does not name, and that could follow its primary.
+func (p *planner) formerCopies(vol *Volume) (out []reportedCopy) {
+	e := vol.Entry
+	for _, s := range p.strays[e.Volume] {
+		h, r := volume.Holder{Node: s.Node, Copy: s.Report.Copy}, s.Report
+		isSound := r.State == volume.CopyHealthy && !r.IsForeign() && !s.Partial && !s.Unfit
+		isOfThisLog := e.Spec.MayBeSameVolume(r.Spec) && r.Generation == e.Generation && r.Epoch <= e.Epoch && hasPrefix(r)
+		hasSameID := func(other volume.Holder) bool { return other.Copy == h.Copy } // its disk has moved to another node
+		if isSound && isOfThisLog && p.isAlive(h) && p.byID[h.Node].mayKeepCopyIn(r.Dir) &&
+			!slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), hasSameID) {
+			out = append(out, reportedCopy{h, r})
+		}
+	}
+	return out
+}
+
+// mayKeepCopyIn reports whether dir is not drained, and can be written. It may be full.
+func (s *candidate) mayKeepCopyIn(dir string) bool {
+	isUnwritable := func(d volume.DiskReport) bool { return d.Dir == dir && d.Fenced != "" && !d.Full }
+	return !s.Drain.Node && !s.Drain.Has(dir) && !slices.ContainsFunc(s.Disks, isUnwritable)
+}
+
+// rejoinFormerCopy lets a former copy join in addition to those on the nodes in staying, and returns its node. It serves
+// only a repair: for a move, dropMovesToFullDisks might give it up again. A copy that an operator has overruled stays out.
+func (d *draft) rejoinFormerCopy(staying []volume.NodeID) (volume.NodeID, bool) {
+	isAway := func(h volume.Holder) bool { return !d.isLive(h) }
+	if len(d.next.InSync) >= d.next.Copies() && !slices.ContainsFunc(d.next.InSync, isAway) {
+		return "", false
+	}
+	for _, c := range d.formerCopies(d.vol) {
+		node := c.holder.Node
+		_, _, holdsAnother := d.next.Holder(node)
+		fits := d.fitsPlacement(d.next.Spec.Placement, append(d.wellPlaced(staying), node))
+		if holdsAnother || !fits || c.report.Epoch.Overruled(d.next.Epoch) {
+			continue
+		}
+		d.moveToJoining(c.holder)
+		d.byID[node].incoming += max(d.vol.size()-c.report.Size, 0)
+		d.addReason("the former copy on node %s is back", node)
+		return node, true
+	}
+	return "", false
+}
