@@ -122,6 +122,9 @@ func (t *term) addDeletedObjects(v *cluster.View) {
 	}
 	hasNoBlobs := func(g cluster.ViewGroup) bool { return g.Spec.Collection != volume.ReservedCollection(v.S3.Store) }
 	blobs := summary.Total(slices.DeleteFunc(slices.Clone(v.Summary.Groups), hasNoBlobs))
+	if blobs.Degraded > 0 { // such a volume is not compacted
+		return
+	}
 	freed := int64(float64(blobs.Disk) * min(float64(objects.GarbageBytes)/float64(max(blobs.Bytes, 1)), 1))
 	v.Space.Freeable += freed
 	v.Space.Available += freed

@@ -27,6 +27,7 @@ import (
 	"weedd/volume/base/testkit"
 	"weedd/volume/base/vfs"
 	"weedd/volume/base/vfs/faultfs"
+	"weedd/volume/store/volumedir"
 )
 
 // A way is how an application stores and replaces its objects.
@@ -401,6 +402,13 @@ func TestDeletedObjectsCountAsUsableSpaceBeforeTheirBlobsAreRemoved(t *testing.T
 			}
 			return nil
 		})
+		a.c.Nodes[2].Kill()
+		a.c.AwaitView("they do not count while volumes lack a copy", func(v cluster.View) error {
+			if v.S3.Contents == nil || v.S3.Contents.GarbageBytes == 0 || v.Space.Freeable > 0 {
+				return fmt.Errorf("%+v with %+v", v.Space, v.S3.Contents)
+			}
+			return nil
+		})
 	})
 }
 
@@ -582,6 +590,50 @@ func TestARepairLeavesTheRoomToCompact(t *testing.T) {
 			}
 		}
 	})
+}
+
+// No disk has room for new copies, so those on the disk that returns must serve again.
+func TestAFullStoreTakesBackTheCopiesOfADiskThatReturns(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		d := smallDisks{nodes: 3, disk: scaledDisk, object: 128 << 10, way: byNewID, writers: 1}
+		a := d.start(t, func(_ int, cfg *config.Config) {
+			cfg.Master.Balance = config.Hours{Off: true}
+			cfg.Master.GarbageThreshold = 0 // a copy that misses a compaction is set aside (rule R14)
+		})
+		a.c.Expect(warnings.DiskTrouble...)
+		a.fill()
+		for _, n := range a.c.Nodes {
+			a.c.AwaitWhole()
+			a.withoutDiskOf(n, func() { a.keep(len(a.stored) - 2) })
+		}
+		for _, n := range a.c.AwaitWhole().Nodes {
+			if len(n.Aside) > 0 {
+				t.Errorf("set aside: %+v", n.Aside)
+			}
+		}
+		a.checkObjects()
+	})
+}
+
+// withoutDiskOf makes the disk of n look unmounted, and calls meanwhile once the entries have forgotten its copies.
+func (a *application) withoutDiskOf(n *daemontest.Node, meanwhile func()) {
+	marker := n.Config.Volume.Disks[0].Path + "/" + volumedir.MarkerName
+	if err := n.Disk.Rename(marker, marker+".away"); err != nil {
+		a.t.Fatal(err)
+	}
+	a.c.AwaitView("no entry names the node", func(v cluster.View) error {
+		for _, vol := range v.Volumes {
+			if _, _, named := vol.Entry.Holder(n.Self.ID); named {
+				return fmt.Errorf("%+v", vol.Entry)
+			}
+		}
+		return nil
+	})
+	meanwhile()
+	if err := n.Disk.Rename(marker+".away", marker); err != nil {
+		a.t.Fatal(err)
+	}
 }
 
 func TestTheStatusNamesAnotherProgramThatFillsADisk(t *testing.T) {
