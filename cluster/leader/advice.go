@@ -36,11 +36,6 @@ func (a *adviser) coveringDrain(node volume.NodeID, dir string) (cluster.ViewDra
 	return cluster.ViewDrain{}, false
 }
 
-func (a *adviser) isDraining(node volume.NodeID) bool {
-	_, ok := a.coveringDrain(node, "")
-	return ok
-}
-
 // address names a volume server in a command: by its mount point, or by its address, unless that may mean another one.
 func (a *adviser) address(id volume.NodeID) string {
 	if d, ok := a.view.FindDisk(id); ok && d.Node == id {
@@ -308,7 +303,7 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name
 // expectedBack returns the volume server id if it is down and expected to return. A server that was replaced,
 // or is being drained, is not expected.
 func (a *adviser) expectedBack(id volume.NodeID) (cluster.ViewNode, bool) {
-	if a.alive[id] || a.isDraining(id) {
+	if a.alive[id] || isDrained(a.view, id) {
 		return cluster.ViewNode{}, false
 	}
 	for i := range a.view.Nodes {

@@ -67,7 +67,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		switch {
 		case d.IsFaulty():
 			problems = append(problems, faultyDiskProblem(v, d, slices.ContainsFunc(others, isUnreadable)))
-		case d.IsMember() && a.isDraining(d.Node):
+		case d.IsMember() && isDrained(a.view, d.Node):
 			problems = append(problems, leavingDiskProblem(v, d))
 		case slices.ContainsFunc(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path == d.Path }):
 		case d.Shares != "" && !v.Disks.Trial:
@@ -140,7 +140,11 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cl
 	} else if len(v.Disks.Members()) > v.Disks.Fewest() && len(v.Disks.Faulty()) == 1 && !lacksSource && v.HasRoomWithout(d.Node) {
 		step += fmt.Sprintf(" (or do without it: weedd disk remove %s moves all that it had)", volume.ShellQuote(d.Path))
 	}
-	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), "a disk is out of use")
+	headline := "a disk is out of use"
+	if n := len(v.Disks.Faulty()); n > 1 {
+		headline = fmt.Sprintf("%d disks are out of use", n)
+	}
+	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), headline)
 	if lacksSource && len(v.Disks.Faulty()) <= v.Disks.Losses() {
 		step += cluster.Then + "if the command refuses, add --force to give up what only that disk has"
 	}

@@ -115,6 +115,9 @@ var diskCases = []problemCase{
 		l := onDisks(t, 1, "a", "b", "c", "d")
 		l.setDisk("c", cluster.DiskDead)
 		l.setDisk("d", cluster.DiskDead)
+		l.sees("a headline that counts them", func(all []cluster.ViewProblem) bool {
+			return slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return p.Headline == "2 disks are out of use" })
+		})
 		return l, func() {}
 	}},
 	{is: "disk-out-of-use", when: "two, and all is rebuilt", command: "weedd disk replace --force /mnt/e", cause: func(t *testing.T) (*lab, func()) {
