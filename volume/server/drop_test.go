@@ -194,3 +194,33 @@ func TestACopyWhoseRemovalEndsLateIsReportedGone(t *testing.T) {
 		}
 	})
 }
+
+// Only a copy that is reported gets another order, and this one would keep its space for ever.
+func TestACopyWhoseDiskHangsWhileItIsClosedIsStillReported(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b", "c")
+		c.master.grow(1, spec001, "a", "b", "c")
+		c.open(1, 3)
+		n, stuck := c.node("c"), make(chan struct{})
+		n.fs.SetHang(func(op faultfs.Op) <-chan struct{} {
+			if op.Kind == faultfs.Sync && strings.HasSuffix(op.Path, ".dat") {
+				return stuck
+			}
+			return nil
+		})
+		d := volume.Drop{Volume: 1, Copy: c.master.entry(1).InSync[2].Copy, Deleted: true}
+		c.node("a").mustPut(t, fileID(1, 1), "it hangs on c")
+		if err := n.Drop(t.Context(), d); err == nil || !strings.Contains(err.Error(), "close copy") {
+			t.Errorf("the first attempt: %v", err)
+		}
+		close(stuck)
+		synctest.Wait()
+		if _, there := n.Copy(1); !there {
+			t.Error("the copy is not reported")
+		}
+		if err := n.Drop(t.Context(), d); err != nil {
+			t.Errorf("the second attempt: %v", err)
+		}
+	})
+}

@@ -187,16 +187,19 @@ func (dr *dropper) dropServed(ctx context.Context, d volume.Drop, v *store.Volum
 	if now, err := dr.opts.Store.Served(d.Volume); err != nil || now != v { // a new copy must not be closed in its place
 		return fmt.Errorf("%w: its files were replaced meanwhile", volume.ErrStale)
 	}
-	if r := dr.volumes.Copy(d.Volume); r != nil && !d.VolumeRemoved() {
+	r := dr.volumes.Copy(d.Volume)
+	if r != nil && !d.VolumeRemoved() {
 		if h, _, ok := r.Entry().Holder(dr.opts.Node); ok && h.Copy == d.Copy && r.Entry().Epoch >= d.Epoch {
 			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
 		}
 	}
+	// After a failure the copy runs again. Only then is it reported, and the leader must keep ordering its drop.
 	if err := dr.runner.closeCopyLocked(d.Volume); err != nil {
+		dr.runner.serveOnceClosed(r, v)
 		return err
 	}
 	if err := remove(d); err != nil {
-		dr.runner.serveLocked(v) // only a copy that runs is reported, and the leader must keep ordering its drop
+		dr.runner.serveLocked(v)
 		return err
 	}
 	dr.pruneLedgerLocked(e)                                       // the ledger of created copies forgets those that e does not name
@@ -235,13 +238,11 @@ func (dr *dropper) closeIfRemoved(d volume.Drop) error {
 	if !runsWithoutFiles() {
 		return nil
 	}
-	if err := dr.runner.closeCopyLocked(d.Volume); err != nil {
-		return err
-	}
+	err := dr.runner.closeCopyLocked(d.Volume)
 	if other, err := dr.opts.Store.Served(d.Volume); err == nil { // another copy, which was beside it
 		dr.runner.serveLocked(other)
 	}
-	return nil
+	return err
 }
 
 // dropBeside is drop for a copy that is not served.

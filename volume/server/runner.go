@@ -143,6 +143,16 @@ func (rn *runner) closeCopyLocked(id volume.ID) error {
 	return nil
 }
 
+// serveOnceClosed runs v again in the background, when the disk has let its former runtime end.
+func (rn *runner) serveOnceClosed(former *replica.Replica, v *store.Volume) {
+	rn.volumes.Background(func() {
+		_ = former.Close() // it only waits
+		rn.lock(v.ID())
+		defer rn.unlock(v.ID())
+		rn.serveLocked(v)
+	})
+}
+
 func (rn *runner) startSuccessorLocked(e volume.Entry, v *store.Volume) {
 	r := rn.open(v)
 	if !rn.volumes.updateIfOpen(e.Volume, func(st *volumeState) { st.successor, st.lostSuccessor = r, nil }) {
