@@ -52,13 +52,14 @@ type garbageLoop struct {
 	failed  map[volume.ID]error // since the loop last started over
 	after   metadata.GarbageRef // the last content that it has dealt with
 	restart pace.Backoff
+	began   time.Time // when it last started over
 }
 
 // step deletes all garbage that is due. It goes on doing so while garbage takes more than is free,
 // since the disks may then fill before the next poll.
 func (l *garbageLoop) step(ctx context.Context) error {
 	for {
-		err := l.deleteDue(ctx, l.minAge)
+		err := l.deleteDue(ctx, maxBackoff, l.minAge)
 		if err != nil || !l.isCrowded || !pace.Sleep(ctx, crowdedPollEvery) {
 			return err
 		}
@@ -77,7 +78,7 @@ func (l *garbageLoop) makeRoom(ctx context.Context) {
 		if !l.store.Volumes.LacksOpenVolume() || !l.store.Volumes.Space(ctx).HasFullDisk {
 			continue
 		}
-		if err := l.deleteDue(ctx, olderHalf); err != nil && ctx.Err() == nil {
+		if err := l.deleteDue(ctx, l.pollEvery(), olderHalf); err != nil && ctx.Err() == nil {
 			l.opts.Log.Debug("cannot make room now", "err", err)
 		}
 	}
@@ -85,17 +86,17 @@ func (l *garbageLoop) makeRoom(ctx context.Context) {
 
 // deleteDue deletes the garbage that is old enough. minAge returns the age, and whether any garbage has reached it. A
 // pass normally starts over at the oldest garbage. After volumes have failed, passes go on from l.after instead, and
-// leave those volumes alone, until a pause has ended that grows with each failed start.
-func (l *garbageLoop) deleteDue(ctx context.Context, minAge func(context.Context, metadata.Summary) (time.Duration, bool)) error {
+// leave those volumes alone, until a pause has ended that grows with each failed start, up to maxPause.
+func (l *garbageLoop) deleteDue(ctx context.Context, maxPause time.Duration, minAge func(context.Context, metadata.Summary) (time.Duration, bool)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	summary, err := l.store.summary(ctx)
 	if err != nil {
 		return err
 	}
-	startsOver := len(l.failed) == 0 || l.restart.IsDue(time.Now()) || summary.Garbage == 0
+	startsOver := len(l.failed) == 0 || l.restart.IsDue(time.Now()) || time.Since(l.began) >= maxPause || summary.Garbage == 0
 	if startsOver {
-		l.failed, l.after = map[volume.ID]error{}, metadata.GarbageRef{}
+		l.failed, l.after, l.began = map[volume.ID]error{}, metadata.GarbageRef{}, time.Now()
 	}
 	if age, due := minAge(ctx, summary); due {
 		err = l.collect(ctx, age)

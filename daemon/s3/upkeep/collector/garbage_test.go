@@ -216,3 +216,20 @@ func TestTheOlderGarbageGoesWhileUploadsWaitForRoom(t *testing.T) {
 		l.expectStored("once there is room", young)
 	})
 }
+
+func TestAVolumeThatHasFailedForHoursIsSoonTriedAgainWhileUploadsWait(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.collector = collector.New(collector.Options{GarbageAfter: garbageAfter, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+		l.volumes.fails[1] = volume.ErrUnavailable
+		blobs := l.discard(l.store(1))
+		defer l.start()()
+		l.pass(garbageAfter + 90*time.Minute)
+		l.expectStored("while it fails", blobs)
+		l.volumes.change(func() {
+			clear(l.volumes.fails)
+			l.volumes.closed, l.volumes.space.HasFullDisk = true, true
+		})
+		l.pass(time.Minute + 2*time.Second)
+		l.expectStored("a minute later")
+	})
+}
