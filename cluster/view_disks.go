@@ -132,8 +132,8 @@ func (v View) AwaitsReports() bool {
 }
 
 // HasRoomWithout reports whether the other disks of a host could hold the data of one beside their reserves. It reports
-// true if the cluster has other hosts too.
-func (v View) HasRoomWithout(id NodeID) bool { return v.ShortfallOf(id) == 0 }
+// true if the cluster has other hosts too, and false while a new leader waits for reports.
+func (v View) HasRoomWithout(id NodeID) bool { return !v.AwaitsReports() && v.ShortfallOf(id) == 0 }
 
 // ShortfallOf returns the Shortfall of a node.
 func (v View) ShortfallOf(id NodeID) int64 {

@@ -92,6 +92,9 @@ func (vol *Volume) NodesNeeded() int {
 func MayLackRoom(nodes []Node) bool {
 	mostUsed, leastRoom := int64(0), int64(math.MaxInt64)
 	for _, n := range nodes {
+		if !n.Ready { // what it had is not known
+			return true
+		}
 		for _, d := range n.Disks {
 			mostUsed, leastRoom = max(mostUsed, int64(d.AllB)-int64(d.FreeB)), min(leastRoom, roomBeside(d, 1))
 		}
@@ -101,12 +104,13 @@ func MayLackRoom(nodes []Node) bool {
 
 // Shortfall places the copies of a node elsewhere, on paper, and returns the bytes for which the disks have no room
 // while uploads go on. With a dir, only the copies in that directory count. A copy that no node could take, however
-// empty, does not count.
+// empty, does not count. One that a volume lacks already does, since an entry forgets the copies of a disk that fails.
 func Shortfall(v View, node volume.NodeID, dir string) (lacking int64) {
 	p := newPlanner(v, Settings{})
 	for vol := range v.eachVolume {
 		h, _, holds := vol.Entry.Holder(node)
-		if !holds || dir != "" && vol.isOutsideDir(h, dir) {
+		leaves := holds && (dir == "" || !vol.isOutsideDir(h, dir))
+		if !leaves && !vol.lacksHolders() {
 			continue
 		}
 		heirs := p.heirsOf(vol, node, dir != "")
@@ -122,6 +126,12 @@ func Shortfall(v View, node volume.NodeID, dir string) (lacking int64) {
 		}
 	}
 	return lacking
+}
+
+// lacksHolders reports whether the entry of a volume that is not in shards names fewer copies than it is to have.
+func (vol *Volume) lacksHolders() bool {
+	e := vol.Entry
+	return e.Coding == nil && e.State != volume.StateExpired && len(e.InSync)+len(e.Joining) < e.Copies()
 }
 
 // heirsOf lists the nodes that could take what node has of vol, if they had room. mayStay includes node itself.

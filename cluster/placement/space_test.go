@@ -109,6 +109,7 @@ func TestWhatTheLossOfADiskWouldLeaveWithoutRoom(t *testing.T) {
 		"all fits":                       {twice(1, "ab", 0, 0, 71), 0},
 		"one of two fits":                {twice(1, "ab", 0, 0, 69), 30 * gib},
 		"only the other holder has room": {twice(1, "ab", 0, 900, 0), 60 * gib},
+		"the entries have forgotten it":  {twice(1, "b", 900, 0, 69), 30 * gib},
 		"no disk could take a copy":      {twice(2, "abc", 0, 0, 0), 0},
 		"holders can take more shards":   {twice(1, "abcdef", 0, 0, 0, 0, 0, 20), 30 * gib / 4},
 		"each disk must have one shard":  {twice(2, "abcdef", 0, 0, 0, 0, 0, 0), 0},

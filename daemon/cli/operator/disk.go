@@ -316,6 +316,9 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	if err == nil && out.Drain != nil {
 		_, err = o.awaitDrain(ctx, *out.Drain, cmd.ErrOrStderr())
 	}
+	if err == nil && !o.change.Force {
+		err = o.awaitRoomWithout(cmd, a.Old)
+	}
 	if err == nil && a.Old.Master && !a.Old.IsFaulty() { // the others need a majority without it, and one may be new
 		staying := slices.DeleteFunc(a.Members(), func(d cluster.HostDisk) bool { return d.Node == a.Old.Node })
 		_, err = o.awaitMasters(cmd, cluster.HostDisks{Disks: staying})
@@ -332,6 +335,23 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 		return a, err
 	}
 	return o.awaitHeir(cmd, a)
+}
+
+// awaitRoomWithout waits until the other disks have room for the copies that volumes lack. The drain of a dead disk does
+// not wait for those that their volumes had given up before, and its removal cannot be undone.
+func (o *diskRequester) awaitRoomWithout(cmd *cobra.Command, old cluster.HostDisk) error {
+	for isTold := false; ; isTold = true {
+		v, err := o.summary(cmd)
+		if err != nil || v.HasRoomWithout(old.Node) {
+			return err
+		}
+		if !isTold {
+			command.Lines(cmd.ErrOrStderr()).Linef("waiting until the other disks report room for all copies; until then, weedd drain --undo %s keeps the disk", volume.ShellQuote(old.Path))
+		}
+		if !pace.Sleep(cmd.Context(), drainPoll) {
+			return fmt.Errorf("stopped waiting; %s is still part of the store: %w", old.Path, cmd.Context().Err())
+		}
+	}
 }
 
 // resumeRemoval ends a removal that was interrupted after the disk had left the roster. It returns refusal if nothing shows one.

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -89,6 +90,17 @@ func TestAWorkingDiskWhoseDataDoesNotFitIsRemovedOnlyByForce(t *testing.T) {
 	}
 	if _, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "--force", "/a"); err != nil || !strings.Contains(said, "drain --undo") {
 		t.Errorf("with --force: %v, %q", err, said)
+	}
+}
+
+func TestADeadDiskIsGivenUpOnlyWhenItsCopiesHaveRoom(t *testing.T) {
+	t.Parallel()
+	full := drainedView(21)
+	full.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "a", URL: "host:9404"}, Shortfall: 3 << 30}}
+	m, isChanged := startWithDeadDisk(t, append(slices.Repeat([]cluster.View{full}, 4), drainedView(0))...)
+	_, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "/a")
+	if err != nil || !isChanged.Load() || !strings.Contains(said, "waiting until the other disks report room") {
+		t.Errorf("%v, %q", err, said)
 	}
 }
 
