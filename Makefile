@@ -213,7 +213,7 @@ host-faults: ## what each fault of a host costs clients at the others, each for 
 	HOSTS_FAULT_TIME=$(FAULTTIME) ansible/lab/e2e 'TestFaults/(a_first|faults|one_host|all_hosts)'
 
 host-address: ## what each fault of its holder, and each playbook, costs clients of a floating address; needs root
-	HOSTS_SLACK=$${HOSTS_SLACK:-1} ansible/lab/e2e TestAddress
+	LAB_DISK_SIZE=16G HOSTS_SLACK=$${HOSTS_SLACK:-1} ansible/lab/e2e TestAddress
 
 host-disks: ## what each fault of a disk costs clients of a host with several, with the package, the image and Ansible; needs root
 	HOSTS_SLACK=$${HOSTS_SLACK:-1} ansible/lab/e2e TestDisksPackage TestDisksImage TestDisksUnit TestDisksAnsible
