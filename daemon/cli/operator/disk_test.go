@@ -1,13 +1,15 @@
 package operator
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -95,13 +97,34 @@ func TestAWorkingDiskWhoseDataDoesNotFitIsRemovedOnlyByForce(t *testing.T) {
 
 func TestADeadDiskIsGivenUpOnlyWhenItsCopiesHaveRoom(t *testing.T) {
 	t.Parallel()
-	full := drainedView(21)
+	full := drainedView(21, cluster.ViewProblem{Type: "repair-stuck"})
 	full.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "a", URL: "host:9404"}, Shortfall: 3 << 30}}
-	m, isChanged := startWithDeadDisk(t, append(slices.Repeat([]cluster.View{full}, 4), drainedView(0))...)
-	_, said, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "/a")
-	if err != nil || !isChanged.Load() || !strings.Contains(said, "waiting until the other disks report room") {
-		t.Errorf("%v, %q", err, said)
+	m, isChanged := startWithDeadDisk(t, full)
+	ctx, interrupt := context.WithCancel(t.Context())
+	cmd := newDiskRemoveCommand()
+	cmd.SetArgs([]string{"-m", m.Addr, "/a"})
+	cmd.SetOut(io.Discard)
+	cmd.SetErr(onText{"report room for all copies", interrupt})
+	if err := cmd.ExecuteContext(ctx); !errors.Is(err, context.Canceled) || isChanged.Load() {
+		t.Errorf("without room: %v; the disk is given up: %t", err, isChanged.Load())
 	}
+	m.SetViews([]cluster.View{drainedView(0)})
+	if _, _, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "/a"); err != nil || !isChanged.Load() {
+		t.Errorf("with room: %v; the disk is given up: %t", err, isChanged.Load())
+	}
+}
+
+// onText is a writer that calls do when it gets the text.
+type onText struct {
+	text string
+	do   func()
+}
+
+func (o onText) Write(p []byte) (int, error) {
+	if strings.Contains(string(p), o.text) {
+		o.do()
+	}
+	return len(p), nil
 }
 
 func TestOnlyAConfiguredPathGetsAnotherOwner(t *testing.T) {
