@@ -191,8 +191,8 @@ func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	return nil, c.errNoLayout(req)
 }
 
-// mayReturnWithRoom reports whether a node that is down had room at its last report. Without a report a host may have
-// some. One of a host's disks is taken for as full as the others, since its store would refuse a single copy anyway.
+// mayReturnWithRoom reports whether a node that is down had room at its last report. A host without a report counts as
+// having room. A host's disk without one does not: by default its store refuses uploads that get a single copy.
 func (s *candidate) mayReturnWithRoom(disk volume.DiskType) bool {
 	return s.freeSlots[disk] > 0 || len(s.Disks) == 0 && !s.OnDisk
 }

@@ -104,7 +104,7 @@ func MayLackRoom(nodes []Node) bool {
 
 // Shortfall places the copies of a node elsewhere, on paper, and returns the bytes for which the disks have no room
 // while uploads go on. With a dir, only the copies in that directory count. A copy that no node could take, however
-// empty, does not count. One that a volume lacks already does, since an entry forgets the copies of a disk that fails.
+// empty, does not count. Copies that volumes lack count too, since an entry forgets the copies of a disk that fails.
 func Shortfall(v View, node volume.NodeID, dir string) (lacking int64) {
 	p := newPlanner(v, Settings{})
 	for vol := range v.eachVolume {

@@ -193,7 +193,7 @@ func (dr *dropper) dropServed(ctx context.Context, d volume.Drop, v *store.Volum
 			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
 		}
 	}
-	// After a failure the copy runs again. Only then is it reported, and the leader must keep ordering its drop.
+	// After a failure the copy must run again: only a running copy is reported, and so gets another order to drop it.
 	if err := dr.runner.closeCopyLocked(d.Volume); err != nil {
 		dr.runner.serveOnceClosed(r, v)
 		return err

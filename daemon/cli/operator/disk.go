@@ -337,8 +337,8 @@ func (o *diskRequester) remove(cmd *cobra.Command) (diskset.Answer, error) {
 	return o.awaitHeir(cmd, a)
 }
 
-// awaitRoomWithout waits until the other disks have room for the copies that volumes lack. The drain of a dead disk does
-// not wait for those that their volumes had given up before, and its removal cannot be undone.
+// awaitRoomWithout waits until the other disks have room for the copies that volumes lack. A drain does not wait for
+// copies that the entries have forgotten, and the removal that follows it cannot be undone.
 func (o *diskRequester) awaitRoomWithout(cmd *cobra.Command, old cluster.HostDisk) error {
 	for isTold := false; ; isTold = true {
 		v, err := o.summary(cmd)
