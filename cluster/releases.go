@@ -81,7 +81,7 @@ func VersionText(version string) string {
 // ProtocolVersion is the version of the internal protocols, and of the commands of catalog and
 // metadata, that this build speaks. Anything newer than version 1 is used only once every master
 // announces a version that supports it; see daemon/docs/reference/COMPATIBILITY.md.
-const ProtocolVersion = 6
+const ProtocolVersion = 7
 
 // UpgradeError means that something has to wait until all masters run a version that
 // supports it. It matches volume.ErrUnavailable.
