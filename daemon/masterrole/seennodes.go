@@ -56,6 +56,8 @@ type seenNode struct {
 	FormerRaftIDs []string      `json:"former_raft_ids,omitempty"`
 	Successor     volume.NodeID `json:"successor,omitempty"` // see noteSuccession
 	Displaced     bool          `json:"displaced,omitempty"` // it may have a successor, and has not run since
+
+	mayPrecede volume.NodeID // see possibleSuccessor; "" once settleOrder has decided
 }
 
 // openSeenNodes reads the file. A master can do without it, so damage is only logged.
@@ -175,6 +177,7 @@ func withMembers(nodes []seenNode, members []cluster.Node) []seenNode {
 		noteSuccession(nodes, m)
 		n := seenNode{ID: m.ID}
 		n.update(m)
+		n.mayPrecede = possibleSuccessor(nodes, members, n)
 		nodes = append(nodes, n)
 	}
 	surplus := len(nodes) - len(members) - maxSeen

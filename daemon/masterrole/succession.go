@@ -1,6 +1,7 @@
 package masterrole
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -44,6 +45,56 @@ func withOwnPredecessor(nodes []seenNode, self cluster.Node) []seenNode {
 		}
 	}
 	return nodes
+}
+
+// possibleSuccessor returns the known member that would have succeeded a newcomer, had this master met the two in the
+// other order; "" for none. Gossip shows a wiped host's old node for some seconds, and may bring its new one first.
+func possibleSuccessor(known []seenNode, members []cluster.Node, newcomer seenNode) volume.NodeID {
+	for _, m := range members {
+		isKnown := indexOf(known, m.ID) >= 0
+		if !isKnown || !runsWithNewID(m) || predecessor([]seenNode{newcomer}, m) < 0 {
+			continue
+		}
+		hasPredecessor := slices.ContainsFunc(known, func(n seenNode) bool { return n.Successor == m.ID })
+		if !hasPredecessor {
+			return m.ID
+		}
+	}
+	return ""
+}
+
+func runsWithNewID(n cluster.Node) bool { return n.Alive && !n.Returning }
+
+// settleOrder finds out whether a node that has a possibleSuccessor is the older of the two. It is if only the other one
+// responds. The result is false while neither does.
+func (s *seenNodes) settleOrder(n cluster.Node, members []cluster.Node, responds func(cluster.Node) bool) (isSettled bool) {
+	nodes := *s.nodes.Load()
+	own := indexOf(nodes, n.ID)
+	if own < 0 || nodes[own].mayPrecede == "" {
+		return true
+	}
+	other := slices.IndexFunc(members, func(m cluster.Node) bool { return m.ID == nodes[own].mayPrecede })
+	switch {
+	case other < 0 || !runsWithNewID(members[other]) || responds(n):
+		s.noteOrder(n.ID, "")
+	case responds(members[other]):
+		s.endSuccession(members[other].ID)
+		s.noteOrder(n.ID, members[other].ID)
+	default:
+		return false
+	}
+	return true
+}
+
+// noteOrder records the result of settleOrder. The successor is "" if the node is not the older one.
+func (s *seenNodes) noteOrder(id, successor volume.NodeID) {
+	s.change(func(nodes []seenNode) []seenNode {
+		if i := indexOf(nodes, id); i >= 0 {
+			nodes[i].mayPrecede = ""
+			nodes[i].Successor = cmp.Or(nodes[i].Successor, successor)
+		}
+		return nodes
+	})
 }
 
 // predecessor returns the index of the node with a newcomer's name, or else of the one without a name
@@ -109,17 +160,21 @@ func (s *seenNodes) replaces(n cluster.Node, mem consensus.Member) bool {
 
 // watchRivals looks for nodes that run although they have a successor, until ctx ends. Such a node
 // has come back, or the successor is its clone, so the succession is ended. The node must answer a
-// ping, since gossip notices a death only after seconds.
+// ping, since gossip notices a death only after seconds. For the same reason it settles the order of nodes.
 func (s *seenNodes) watchRivals(ctx context.Context, mesh *gossip.Mesh) {
+	ping := func(n cluster.Node) bool { return responds(ctx, mesh, n) }
 	for {
 		members, changed := mesh.Watch()
 		s.learn(mesh)
 		var again <-chan time.Time
 		for _, n := range members {
+			if !s.settleOrder(n, members, ping) {
+				again = time.After(rivalTimeout)
+			}
 			if !n.Alive || s.successor(n.ID) == "" {
 				continue
 			}
-			if responds(ctx, mesh, n) {
+			if ping(n) {
 				s.endSuccession(n.ID)
 			} else {
 				again = time.After(rivalTimeout)

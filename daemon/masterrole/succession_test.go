@@ -3,6 +3,7 @@ package masterrole
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -116,6 +117,35 @@ func TestAWipedMasterSucceedsTheNodeThatItMeetsAtItsOwnAddress(t *testing.T) {
 		nodes := withOwnPredecessor(withMembers(nil, []cluster.Node{c.self, c.met}), c.self)
 		if nodes[0].Successor != "" || nodes[1].Successor != c.want {
 			t.Errorf("%s: %+v", name, nodes)
+		}
+	}
+}
+
+func TestTheOrderInWhichGossipShowsAWipedHostsNodesDecidesNothing(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		first, second cluster.Node // gossip shows both as alive
+		responding    []volume.NodeID
+		want          volume.NodeID // the successor of the second
+	}{
+		"one address":             {cluster.Node{Internal: "X"}, cluster.Node{Internal: "X"}, []volume.NodeID{"first"}, "first"},
+		"one name":                {cluster.Node{Internal: "X", Name: "one"}, cluster.Node{Internal: "Y", Name: "one"}, []volume.NodeID{"first"}, "first"},
+		"the old node restarted":  {cluster.Node{Internal: "X"}, cluster.Node{Internal: "X", Returning: true}, []volume.NodeID{"first"}, "first"},
+		"only the new has a name": {cluster.Node{Internal: "X", Name: "one"}, cluster.Node{Internal: "X"}, []volume.NodeID{"first"}, "first"},
+		"the usual order":         {cluster.Node{Internal: "X"}, cluster.Node{Internal: "X"}, []volume.NodeID{"second"}, ""},
+		"neither responds":        {cluster.Node{Internal: "X"}, cluster.Node{Internal: "X"}, nil, ""},
+		"a clone":                 {cluster.Node{Internal: "X", Name: "one"}, cluster.Node{Internal: "Y", Name: "one"}, []volume.NodeID{"first", "second"}, ""},
+		"a known id":              {cluster.Node{Internal: "X", Returning: true}, cluster.Node{Internal: "X"}, []volume.NodeID{"first"}, ""},
+		"another name":            {cluster.Node{Internal: "X"}, cluster.Node{Internal: "X", Name: "two"}, []volume.NodeID{"first"}, ""},
+	} {
+		c.first.ID, c.first.Alive = "first", true
+		c.second.ID, c.second.Alive = "second", true
+		members := []cluster.Node{c.first, c.second}
+		var s seenNodes
+		s.nodes.Store(new(withMembers(nil, members)))
+		s.settleOrder(c.second, members, func(n cluster.Node) bool { return slices.Contains(c.responding, n.ID) })
+		if got := s.successor("second"); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }
