@@ -130,6 +130,7 @@ func TestE2E(t *testing.T) {
 	run("a store of 0.5.0 grows to six disks, and then survives any two", survivingTwo)
 	run("a host with disks is upgraded, and goes back", upgradingDisks)
 	run("the disks of 0.5.0 open whole", openingReleasedDisks)
+	run("the disks of 0.6.0 open whole, and survive any two", openingDisksThatSurviveTwo)
 	run("the advice of weedd server works for root", mendingAlone)
 	run("weedd server admits no other node without a key", stayingAlone)
 	run("a host with disks grows to three hosts", growing)

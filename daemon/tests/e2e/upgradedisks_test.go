@@ -49,8 +49,34 @@ func upgradingDisks(t *testing.T, binary string) {
 // a key with a policy and two access keys.
 func openingReleasedDisks(t *testing.T, binary string) {
 	t.Parallel()
-	h := newDiskHost(t, binary, 3)
-	if out, err := exec.Command("tar", "-xzf", "testdata/released-disks.tar.gz", "--no-same-owner", "-C", h.data).CombinedOutput(); err != nil {
+	h := startOnReleasedDisks(t, binary, "released-disks.tar.gz", 3)
+	keys := h.weedd("s3", "key", "list", "--json")
+	for _, want := range []string{`"admin": true`, "keep-first", "AKSECONDOFREADER"} {
+		if !strings.Contains(keys, want) {
+			t.Errorf("the keys lack %s:\n%s", want, keys)
+		}
+	}
+	h.wantFirstObjectKept()
+	h.stop()
+}
+
+// openingDisksThatSurviveTwo opens six disks that 0.6.0 has written. They have the first 15 objects of a ledger, a bucket
+// like MinIO, and a key that gets a named policy from its group. The archive lacks their reserves, which a node writes again.
+func openingDisksThatSurviveTwo(t *testing.T, binary string) {
+	t.Parallel()
+	h := startOnReleasedDisks(t, binary, "released-six-disks.tar.gz", 6)
+	h.awaitTwoToSpare()
+	if buckets := h.weedd("s3", "bucket", "list", "--json"); !strings.Contains(buckets, `"like_minio": true`) {
+		t.Errorf("no bucket is like MinIO:\n%s", buckets)
+	}
+	h.wantFirstObjectKept()
+	h.stop()
+}
+
+// startOnReleasedDisks starts a host on the disks in an archive, and reads their first 15 objects.
+func startOnReleasedDisks(t *testing.T, binary, archive string, disks int) diskHost {
+	h := newDiskHost(t, binary, disks)
+	if out, err := exec.Command("tar", "-xzf", "testdata/"+archive, "--no-same-owner", "-C", h.data).CombinedOutput(); err != nil {
 		t.Fatalf("unpack: %v: %s", err, out)
 	}
 	h.startWhole()
@@ -58,14 +84,14 @@ func openingReleasedDisks(t *testing.T, binary string) {
 	for number := 1; number < 16; number++ {
 		check(t, l.read(t.Context(), number))
 	}
-	keys := h.weedd("s3", "key", "list", "--json")
-	for _, want := range []string{`"admin": true`, "keep-first", "AKSECONDOFREADER"} {
-		if !strings.Contains(keys, want) {
-			t.Errorf("the keys lack %s:\n%s", want, keys)
-		}
+	return h
+}
+
+// wantFirstObjectKept checks that the policy keep-first decides whether the key reader may delete the first object.
+func (h diskHost) wantFirstObjectKept() {
+	h.t.Helper()
+	_, verdict, _ := tool(h.t, h.binary, "s3", "explain", "DeleteObject", "ledger/object-1", "--key", "reader", "--master", h.master())
+	if !strings.Contains(verdict, "keep-first") {
+		h.t.Errorf("the policy does not decide:\n%s", verdict)
 	}
-	if _, verdict, _ := tool(t, binary, "s3", "explain", "DeleteObject", "ledger/object-1", "--key", "reader", "--master", h.master()); !strings.Contains(verdict, "keep-first") {
-		t.Errorf("the policy does not decide:\n%s", verdict)
-	}
-	h.stop()
 }
