@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -46,6 +47,8 @@ type archive struct {
 	volumes map[volume.ID]*backup.Volume
 	logs    map[volume.ID][]byte
 	records int
+
+	replications []cluster.CollectionReplication
 }
 
 func newArchive(t *testing.T) *archive {
@@ -95,7 +98,7 @@ func (a *archive) commit() {
 		a.must(err)
 		a.must(run.Add(*v))
 	}
-	_, err = run.Commit(backup.Run{Cluster: origin, Began: time.Now(), Ceiling: 1000})
+	_, err = run.Commit(backup.Run{Cluster: origin, Began: time.Now(), Ceiling: 1000, Replications: a.replications})
 	a.must(err)
 	time.Sleep(time.Hour)
 }
@@ -131,6 +134,9 @@ type fakeCluster struct {
 	// fault, if set, may fail a call: "create", "describe", "append" after each record, or "put".
 	fault func(call string, id volume.ID) error
 
+	view  cluster.View
+	usual volume.Placement
+
 	mu       sync.Mutex
 	volumes  map[volume.ID]*fakeVolume
 	prepared []cluster.PrepareRestore
@@ -150,6 +156,10 @@ type fakeClient struct{ *fakeCluster }
 
 func (c fakeClient) Logs(volume.NodeID) bulk.Logs { return c.fakeCluster }
 
+func (c *fakeCluster) Summary(context.Context, cluster.ViewQuery) (cluster.View, error) {
+	return c.view, nil
+}
+
 func (c *fakeCluster) injected(call string, id volume.ID) error {
 	if c.fault == nil {
 		return nil
@@ -166,12 +176,15 @@ func (c *fakeCluster) Operate(ctx context.Context, op cluster.Operation) (out cl
 		return out, ctx.Err()
 	case op.PrepareRestore != nil:
 		c.prepared = append(c.prepared, *op.PrepareRestore)
+	case op.Replication != nil:
+		out.Replication = &cluster.Replicated{Default: &c.usual}
 	case op.Inventory != nil:
 		out.Inventory = c.inventory(*op.Inventory)
 	case len(op.Restore.Volumes) > cluster.RestorePage, !op.Restore.DryRun && c.prepared == nil:
 		return out, volume.ErrBadRequest
 	default:
 		for _, v := range op.Restore.Volumes {
+			v.Spec.Placement = *cmp.Or(op.Restore.Replication, &v.Spec.Placement)
 			out.Restore = append(out.Restore, cluster.RestoreOutcome{Volume: v.Volume, State: c.restore(v, op.Restore.DryRun), Spec: v.Spec})
 		}
 	}
@@ -180,6 +193,9 @@ func (c *fakeCluster) Operate(ctx context.Context, op cluster.Operation) (out cl
 
 func (c *fakeCluster) inventory(q cluster.InventoryQuery) *cluster.Inventory {
 	inv, ids := &cluster.Inventory{Now: time.Now()}, q.Volumes
+	for _, p := range c.prepared {
+		inv.Replications = append(inv.Replications, p.Replications...)
+	}
 	if ids == nil {
 		ids = slices.Sorted(maps.Keys(c.volumes))
 	}

@@ -100,15 +100,13 @@ type filler struct {
 	cluster   Cluster
 	selection *Selection
 	opt       VolumeOptions
+	before    replications        // of the cluster
 	salvages  *semaphore.Weighted // of parallelSalvages
 }
 
 // restore creates all entries before it sends a log. So a backup that is made meanwhile knows what
 // it lacks.
 func (f filler) restore(ctx context.Context, volumes []*filling) error {
-	if err := prepare(ctx, f.cluster, f.selection.settings, f.opt.Replication); err != nil {
-		return err
-	}
 	if err := f.freeNumbers(ctx, volumes); err != nil {
 		return err
 	}
@@ -116,23 +114,6 @@ func (f filler) restore(ctx context.Context, volumes []*filling) error {
 		return err
 	}
 	return f.fillAll(ctx, inState(volumes, VolumeRestored))
-}
-
-// prepare has the leader raise its next file key and volume id above those of the backup, and
-// restore the replication of the collections, in pages. If replication is not nil, all collections
-// get that instead.
-func prepare(ctx context.Context, c Cluster, settings cluster.PrepareRestore, replication *volume.Placement) error {
-	rest := slices.Clone(settings.Replications)
-	for i := range rest {
-		rest[i].Placement = *cmp.Or(replication, &rest[i].Placement)
-	}
-	for {
-		n := min(len(rest), settingsPage)
-		settings.Replications, rest = rest[:n], rest[n:]
-		if _, err := c.Operate(ctx, cluster.Operation{PrepareRestore: &settings}); err != nil || len(rest) == 0 {
-			return err
-		}
-	}
 }
 
 // request asks the leader to create, for each volume, an entry that waits for its log. It notes the
@@ -150,6 +131,9 @@ func (f filler) requestFor(volumes []*filling, dryRun bool) cluster.Restore {
 	for _, v := range volumes {
 		asked := restoreVolume(v.saved)
 		asked.Restoring.Log = v.target
+		if f.before.suitDisks {
+			asked.Spec.Placement = f.before.of(asked.Spec.Collection)
+		}
 		request.Volumes = append(request.Volumes, asked)
 	}
 	return request

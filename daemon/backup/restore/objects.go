@@ -99,6 +99,8 @@ type ObjectReport struct {
 	PausedTargets []string `json:"paused_targets,omitempty"`
 	// Uploads counts the multipart uploads that were open at the time of the backup. None is restored.
 	Uploads int64 `json:"uploads,omitempty"`
+	// Replications has the backup's setting for S3, if there is one and all of S3 is restored.
+	Replications []ReplicationResult `json:"replications,omitempty"`
 }
 
 // IsComplete reports whether the store has all selected objects as the backup has them.
@@ -121,8 +123,8 @@ func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelecti
 	if volume.IsAny(err, volume.ErrBadRequest, admin.ErrUpgrade) {
 		err = fmt.Errorf("%w: %v", ErrNoS3, err)
 	}
-	if err == nil && !opt.DryRun && !opt.Repair {
-		err = prepare(ctx, c, s.settingsFor(answer.Summary.Store), opt.Replication)
+	if err == nil && !opt.Repair {
+		r.report.Replications, err = r.prepare(ctx, c, answer.Summary.Store)
 	}
 	if err != nil {
 		return r.report, err
@@ -179,6 +181,19 @@ type objectRestore struct {
 	mu      sync.Mutex // for lacking, and the fields of report that count objects
 	report  ObjectReport
 	lacking map[versionName]lack // they join report.Failed in the end
+}
+
+// prepare readies the cluster for the blobs of a store. A dry run only says which replication they would get.
+func (r *objectRestore) prepare(ctx context.Context, c Cluster, store string) ([]ReplicationResult, error) {
+	settings := r.selection.settingsFor(store)
+	before, err := readReplications(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if r.opt.DryRun {
+		return before.predict(settings.Replications, r.opt.Replication), nil
+	}
+	return before.prepare(ctx, c, settings, r.opt.Replication)
 }
 
 // restoreAll restores the keys and webhooks, then the buckets with their objects, and last the lifecycle rules

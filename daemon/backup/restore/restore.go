@@ -26,6 +26,8 @@ type Cluster interface {
 	// Operate has the leader carry out an operation. It repeats the request until a leader responds,
 	// or gives up.
 	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
+	// Summary returns the view of a master, with the volumes that q selects.
+	Summary(ctx context.Context, q cluster.ViewQuery) (cluster.View, error)
 	// Logs returns the copies of one node.
 	Logs(node volume.NodeID) bulk.Logs
 }

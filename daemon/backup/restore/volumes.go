@@ -17,7 +17,7 @@ import (
 
 // VolumeOptions are the choices of a restore of volumes.
 type VolumeOptions struct {
-	Replication *volume.Placement // nil keeps that of each volume
+	Replication *volume.Placement // nil keeps that of each volume, except on a host with disks
 	// Unproven also restores files that a lost part of the backup may have deleted or replaced.
 	Unproven bool
 	DryRun   bool
@@ -66,6 +66,8 @@ type VolumeReport struct {
 	Volumes []VolumeResult `json:"volumes"` // by id
 	// Unfinished are other volumes, which an earlier restore has begun. They serve no file.
 	Unfinished []volume.ID `json:"unfinished,omitempty"`
+	// Replications are the backup's settings of collections.
+	Replications []ReplicationResult `json:"replications,omitempty"`
 }
 
 // Volumes restores the selected volumes that c does not have. If the leader would refuse one of them,
@@ -81,6 +83,9 @@ func Volumes(ctx context.Context, c Cluster, s *Selection, opt VolumeOptions) (r
 		}
 	}
 	f := filler{cluster: c, selection: s, opt: opt, salvages: semaphore.NewWeighted(parallelSalvages)}
+	if f.before, err = readReplications(ctx, c); err != nil {
+		return report, err
+	}
 	if err := f.request(ctx, all, true); err != nil {
 		return report, err
 	}
@@ -91,9 +96,15 @@ func Volumes(ctx context.Context, c Cluster, s *Selection, opt VolumeOptions) (r
 		return report, nil
 	}
 	if opt.DryRun {
+		report.Replications = f.before.predict(s.settings.Replications, opt.Replication)
 		noteMissingSegments(s.dir, inState(all, VolumeRestored))
-	} else if err := f.restore(ctx, inState(all, VolumeRestored)); err != nil {
-		return report, err
+	} else {
+		if report.Replications, err = f.before.prepare(ctx, c, s.settings, opt.Replication); err != nil {
+			return report, err
+		}
+		if err := f.restore(ctx, inState(all, VolumeRestored)); err != nil {
+			return report, err
+		}
 	}
 	if err := compareInUse(ctx, c, inState(all, VolumeInUse)); err != nil {
 		return report, err

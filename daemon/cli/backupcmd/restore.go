@@ -151,7 +151,7 @@ you have changed since the backup, and keys that only one side has, are only rep
 	f := cmd.Flags()
 	f.StringVar(&opt.at, "at", "", "use the backup with this number, or the last by this time, date, or duration ago")
 	f.StringArrayVarP(&opt.collections, "collection", "c", nil, `restore only this collection; may be repeated; "(default)" or "" is the unnamed one`)
-	f.StringVarP(&opt.replication, "replication", "r", "", "give the restored volumes this replication, such as 001 (default: the backup's)")
+	f.StringVarP(&opt.replication, "replication", "r", "", "give the restored volumes this replication, such as 001 (default: the backup's; on a host with disks, its own)")
 	f.BoolVar(&opt.overwrite, "overwrite", false, "replace named files and objects that have changed, and the settings of named buckets")
 	f.BoolVar(&opt.keys, "keys", false, "also restore the keys of S3 that the cluster lacks, even revoked ones")
 	f.StringArrayVar(&opt.replaceKeys, "replace-key", nil, "give the key of this name the backup's access keys and rights; may be repeated")

@@ -273,6 +273,7 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 		return c.advise(append([]string{"restore", c.opt.dir, r.URL, "--at", fmt.Sprint(r.Backup.Number)}, flags...)...)
 	}
 	c.printCounts(r)
+	printReplications(p, r.Replications, c.advise)
 	if r.Newer.Any() {
 		p.linef("changed since the backup, and left alone: %s", listObjects(r.Newer))
 	}

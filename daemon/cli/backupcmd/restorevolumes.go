@@ -184,6 +184,7 @@ func (p linePrinter) linef(format string, args ...any) {
 // print shows the report. advise makes a command line of words.
 func (r volumesReport) print(p linePrinter, opt restoreOptions, advise func(words ...string) string) {
 	r.printRestored(p)
+	printReplications(p, r.Replications, advise)
 	if inUse := r.inState(restore.VolumeInUse); len(inUse) > 0 {
 		p.linef("in use and left alone: %s", nameVolumes(inUse))
 		p.linef("  files that were deleted from a volume in use return only when they are named:")

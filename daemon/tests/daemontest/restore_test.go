@@ -217,13 +217,13 @@ func TestABackupIsRestoredIntoClustersOfOtherShapes(t *testing.T) {
 		if v, err := d.View(); err != nil || len(v.Volumes) > 0 {
 			t.Fatalf("a dry run has made %+v, %v", v.Volumes, err)
 		}
-		d.run(0, "restore DIR", "from backup 1 of 2030-", "replication 000 instead of 001")
+		d.run(0, "restore DIR", "from backup 1 of 2030-", "replication 000 instead of 001", "replication of collection three: 000, to fit this cluster")
 		d.WantFiles(d.files)
 		d.wantNothingToCopy()
 		d.run(0, "restore DIR", "restored 0 volumes", "in use and left alone")
 
 		d.burnDown(5)
-		d.run(0, "restore DIR --at 1")
+		d.run(0, "restore DIR --at 1", "replication of collection three: 002, as in the backup")
 		d.WantFiles(d.files)
 		if e := d.volumeOf(three).Entry; e.Spec.Placement != 2 || len(e.InSync) != 3 {
 			t.Errorf("%+v", e)

@@ -137,6 +137,7 @@ func TestE2E(t *testing.T) {
 	run("one disk with a master is enough to recover", recoveringOnDisks)
 	run("a host with several disks has one scrape, one audit log and one set of ports", disksActAsOne)
 	run("a host with several disks keeps shards, and its backup fills an ordinary store", disksKeepShards)
+	run("a host with disks keeps its replication through a restore", restoringOnDisks)
 	run("a backup outlives a kill, and fills a new node", backingUp)
 	run("an encrypted backup in a bucket outlives an intruder", outlivingAnIntruder)
 	run("scripts of init containers run twice with mc admin", initContainers)
