@@ -18,7 +18,7 @@ func restoringOnDisks(t *testing.T, binary string) {
 	four.startWhole()
 	four.weedd("s3", "replication", "--wait", "001")
 	check(t, newLedger(t, four.sdk()).writeNext(t.Context()))
-	four.weedd("upload", tempFile(t, "a file by id"))
+	four.weedd("upload", tempFile(t, "a file by id"), "--manifest", filepath.Join(t.TempDir(), "manifest"))
 	four.weedd("backup", backups)
 	four.stop()
 
