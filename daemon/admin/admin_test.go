@@ -22,6 +22,8 @@ import (
 	"weedd/daemon/admin"
 	"weedd/daemon/admintoken"
 	"weedd/daemon/front"
+	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume"
 	"weedd/volume/base/vnet/faultnet"
 	"weedd/volume/bulk/bulkhttp"
@@ -372,6 +374,22 @@ func TestThePortOfS3IsNoOlderMaster(t *testing.T) {
 		}))
 		err := w.connect("", 1).Get(t.Context(), "/cluster/s3/keys", nil, new(any))
 		if err == nil || errors.Is(err, admin.ErrUpgrade) || !strings.Contains(err.Error(), "master.http") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestAWriterLearnsThatItIsToSlowDown(t *testing.T) {
+	run(t, func(t *testing.T, w *world) {
+		refuse := func(_ context.Context, in io.Reader, _ io.Writer) (any, error) {
+			_, err := io.Copy(io.Discard, in)
+			return nil, errors.Join(err, volume.ErrRoomComing)
+		}
+		w.serve(1, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			bulkhttp.Handler{Log: slog.New(slog.DiscardHandler)}.ServeFunc(w, r, refuse)
+		}))
+		err := w.connect("", 1).S3().Write(t.Context(), metadata.Command{}, strings.NewReader("a cat"), 5)
+		if !admincall.IsSlowDown(err) {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/client"
 	"weedd/daemon/internal/failover"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume/base/iolock"
 	"weedd/volume/base/progress"
 )
@@ -108,7 +109,10 @@ func (l *masterList) try(ctx context.Context, near cluster.NodeID, attempt func(
 		}
 		return err
 	})
-	if _, begun := err.(*failover.Failure); begun {
+	if failure, begun := err.(*failover.Failure); begun {
+		if admincall.IsSlowDown(failure.Err) { // the caller has more patience with that
+			return fmt.Errorf("%w: %w", ErrNoMaster, failure.Err)
+		}
 		return fmt.Errorf("%w: %v", ErrNoMaster, err)
 	}
 	switch err {

@@ -14,6 +14,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/backup"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume"
 )
 
@@ -94,6 +95,13 @@ func idsOf(volumes []*filling) []volume.ID {
 	return ids
 }
 
+func obstaclesOf(volumes []*filling) (errs []error) {
+	for _, v := range volumes {
+		errs = append(errs, v.waitsFor)
+	}
+	return errs
+}
+
 // filler sends logs to their primaries, in rounds. Each round reads the entry of every volume that
 // is not complete, and does what that calls for. So any failure needs only another round.
 type filler struct {
@@ -163,12 +171,16 @@ func (f filler) fillAll(ctx context.Context, pending []*filling) error {
 			noticed = true
 			f.opt.Progress.Notice(fmt.Sprintf("waiting for %s; volume %d: %v", volume.Count(len(pending), "volume"), pending[0].saved.ID, pending[0].waitsFor))
 		}
-		if !retry.wait(ctx) {
+		if !retry.waitAfter(ctx, obstaclesOf(pending)...) {
 			break
 		}
 	}
 	for _, v := range pending {
-		v.fail(fmt.Errorf("no progress in %v: %w", patience, v.waitsFor))
+		waited := patience
+		if admincall.IsSlowDown(v.waitsFor) {
+			waited = admincall.SlowDownPatience
+		}
+		v.fail(fmt.Errorf("no progress in %v: %w", waited, v.waitsFor))
 	}
 	return ctx.Err()
 }

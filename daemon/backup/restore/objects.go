@@ -38,6 +38,8 @@ type ObjectOptions struct {
 	// ListLost returns the blobs that the store knows to be lost. Only Repair needs it.
 	ListLost func(context.Context) ([]collector.Missing, error)
 	DryRun   bool
+	// Planned is how many bytes the volumes of the same dry run would take first.
+	Planned  int64
 	Progress Progress
 }
 
@@ -70,7 +72,8 @@ type ObjectReport struct {
 	Earlier RunID `json:"earlier,omitzero"`
 	// Problems are sentences about anything else that is missing.
 	Problems []string `json:"problems,omitempty"`
-	// Warnings are sentences about restored policies with a denial that no request can meet, and about targets that differ.
+	// Warnings are sentences about restored policies with a denial that no request can meet, about targets that differ,
+	// and in a dry run about too little room.
 	Warnings []string `json:"warnings,omitempty"`
 
 	// KeysLeftOut are the keys of the backup that the store lacks. So it lacks their rights, too.
@@ -129,6 +132,13 @@ func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelecti
 	if err != nil {
 		return r.report, err
 	}
+	usable, err := usableSpace(ctx, c)
+	if err != nil {
+		return r.report, err
+	}
+	if atLeast := s.Bytes - answer.Summary.Usage.Bytes; atLeast > usable && !opt.DryRun && !opt.Repair {
+		opt.Progress.Notice("warning: " + describeLackOfRoom(atLeast, usable) + "; the restore goes on until the disks are full")
+	}
 	s.activeKey = answer.Summary.ActiveKey
 	writer := newObjectWriter(r.store, s, opt, answer.Summary.Now)
 	opt.Progress.Start(s.Bytes)
@@ -136,6 +146,9 @@ func Objects(ctx context.Context, c Cluster, store ObjectStore, s *ObjectSelecti
 		err = r.repairAll(ctx, writer)
 	} else {
 		err = r.restoreAll(ctx, answer.Summary, writer)
+	}
+	if needed := opt.Planned + r.report.Bytes; opt.DryRun && r.report.Bytes > 0 && needed > usable {
+		r.report.Warnings = append(r.report.Warnings, describeLackOfRoom(needed, usable))
 	}
 	r.report.Repaired, r.report.OtherBackups = writer.repairs.count.Load(), s.OtherRunsUsed()
 	r.report.OtherAttributes = writer.otherAttributes

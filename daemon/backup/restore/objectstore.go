@@ -64,7 +64,7 @@ func repeat(ctx context.Context, call func() error) error {
 	var retry stallWatch
 	for {
 		err := call()
-		if !admincall.IsPassing(err) || !retry.wait(ctx) {
+		if !admincall.IsPassing(err) || !retry.waitAfter(ctx, err) {
 			return err
 		}
 	}

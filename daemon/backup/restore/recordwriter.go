@@ -44,7 +44,7 @@ func (r *Files) writeAll(ctx context.Context, writes []*write, opt bulk.PutOptio
 		if len(pending) < before {
 			retry.reset()
 		}
-		if len(pending) > 0 && !retry.wait(ctx) {
+		if len(pending) > 0 && !retry.waitAfter(ctx, slices.Collect(maps.Values(r.failing))...) {
 			maps.Copy(r.givenUp, r.failing)
 		}
 	}

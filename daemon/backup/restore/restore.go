@@ -15,6 +15,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/admin"
+	"weedd/daemon/s3/upkeep/admincall"
 	"weedd/volume"
 	"weedd/volume/base/pace"
 	"weedd/volume/bulk"
@@ -51,6 +52,8 @@ const patience = 3 * time.Minute
 // have worked for long, or have waited for the backup's bucket.
 type stallWatch struct {
 	since time.Time // the first failure after the last advance; zero if there was none
+	// slowedSince is the same for the answer to slow down, which is no failure.
+	slowedSince time.Time
 }
 
 func (w *stallWatch) reset() { *w = stallWatch{} }
@@ -66,7 +69,22 @@ func (w *stallWatch) wait(ctx context.Context) bool {
 	if w.stalled() > patience {
 		return false
 	}
-	return pace.Sleep(ctx, min(5*time.Millisecond+w.stalled()/4, 2*time.Second))
+	return pace.Sleep(ctx, pauseAfter(w.stalled()))
+}
+
+// waitAfter is wait for attempts that have ended with errs. It has more patience if one of them was told to slow down.
+func (w *stallWatch) waitAfter(ctx context.Context, errs ...error) bool {
+	if !slices.ContainsFunc(errs, admincall.IsSlowDown) {
+		return w.wait(ctx)
+	}
+	w.since = time.Time{}
+	w.slowedSince = cmp.Or(w.slowedSince, time.Now())
+	slowed := time.Since(w.slowedSince)
+	return slowed <= admincall.SlowDownPatience && pace.Sleep(ctx, pauseAfter(slowed))
+}
+
+func pauseAfter(stalled time.Duration) time.Duration {
+	return min(5*time.Millisecond+stalled/4, 2*time.Second)
 }
 
 // isFinal reports whether a call that has failed with err would fail again.

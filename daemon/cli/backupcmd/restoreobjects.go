@@ -149,7 +149,7 @@ func restoreObjects(cmd *cobra.Command, source *restore.Source, urls []string, o
 		return err
 	}
 	defer c.Close()
-	objects := objectsCommand{cmd, opt, c, progress}
+	objects := objectsCommand{cmd: cmd, opt: opt, cluster: c, progress: progress}
 	for _, s := range selections {
 		if err := objects.unlock(s); err != nil {
 			return err
@@ -183,6 +183,7 @@ type objectsCommand struct {
 	opt      restoreOptions
 	cluster  *admin.Cluster
 	progress *command.Meter
+	planned  int64 // see restore.ObjectOptions
 }
 
 func (c objectsCommand) advise(words ...string) string {
@@ -243,7 +244,7 @@ func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.
 	report, err := restore.Objects(c.cmd.Context(), c.cluster, c.cluster.S3(), s, restore.ObjectOptions{
 		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, ReplaceKeys: c.opt.replaceKeys,
 		ReplacePolicies: c.opt.replacePolicies, ReplaceGroups: c.opt.replaceGroups,
-		NoLifecycle: c.opt.noLifecycle, Repair: c.opt.repair, ListLost: c.listLost, DryRun: c.opt.dryRun, Progress: c.progress,
+		NoLifecycle: c.opt.noLifecycle, Repair: c.opt.repair, ListLost: c.listLost, DryRun: c.opt.dryRun, Planned: c.planned, Progress: c.progress,
 	})
 	c.progress.Done()
 	switch {

@@ -45,7 +45,7 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 		return err
 	}
 	defer c.Close()
-	objects := objectsCommand{cmd, opt, c, progress}
+	objects := objectsCommand{cmd: cmd, opt: opt, cluster: c, progress: progress}
 	allObjects, err := objects.selectAll(source) // before the volumes, since a missing key refuses the whole restore
 	if err != nil {
 		return err
@@ -72,6 +72,7 @@ func restoreVolumes(cmd *cobra.Command, source *restore.Source, opt restoreOptio
 	case report.isRefused():
 		objects.adviseS3Alone(source)
 	default:
+		objects.planned = report.restoredBytes()
 		if report.S3, err = objects.restoreAll(source, allObjects, choices.Replication); err != nil {
 			return err
 		}
@@ -91,6 +92,13 @@ func explainInterruption(err error, begun []restore.VolumeResult, dryRun bool) e
 
 func (r volumesReport) inState(state restore.VolumeState) []restore.VolumeResult {
 	return slices.DeleteFunc(slices.Clone(r.Volumes), func(v restore.VolumeResult) bool { return v.State != state })
+}
+
+func (r volumesReport) restoredBytes() (bytes int64) {
+	for _, v := range r.inState(restore.VolumeRestored) {
+		bytes += v.Bytes
+	}
+	return bytes
 }
 
 // isRefused reports whether a refusal has kept the restore from changing anything.
@@ -232,10 +240,8 @@ func nameCollections(names []string) (prefix string) {
 
 func (r volumesReport) printRestored(p linePrinter) {
 	restored := r.inState(restore.VolumeRestored)
-	var bytes int64
 	changed := map[string][]restore.VolumeResult{}
 	for _, v := range restored {
-		bytes += v.Bytes
 		if v.Wanted != nil && v.Wanted.Placement != v.Spec.Placement {
 			change := fmt.Sprintf("replication %s instead of %s", v.Spec.Placement, v.Wanted.Placement)
 			changed[change] = append(changed[change], v)
@@ -249,7 +255,7 @@ func (r volumesReport) printRestored(p linePrinter) {
 	if r.DryRun {
 		verb = "would restore"
 	}
-	p.linef("%s %s, %s", verb, volume.Count(len(restored), "volume"), command.FormatBytes(bytes))
+	p.linef("%s %s, %s", verb, volume.Count(len(restored), "volume"), command.FormatBytes(r.restoredBytes()))
 	if taken := slices.DeleteFunc(restored, func(v restore.VolumeResult) bool { return !v.WasTaken }); len(taken) > 0 {
 		p.linef("in place of this cluster's own %s, which had no files; objects move to other volumes", nameVolumes(taken))
 	}

@@ -69,7 +69,7 @@ func TestAnImportFollowsItsSourceAndFinishesOnlyOnceThatIsStill(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		m := newMove(t, newS3BackupHost(t, 3, twoCopies))
 		m.admin(0, "key set app --all-buckets own")
-		m.imports(0, "--dry-run", "12 B in 2 copies need 24 B", "That fits", "until 2040-01-01T00:00:00Z, in the mode COMPLIANCE", "versioning of vault: Versions get new ids")
+		m.imports(0, "--dry-run", "The objects need 12 B, and the usable space is", "That fits", "until 2040-01-01T00:00:00Z, in the mode COMPLIANCE", "versioning of vault: Versions get new ids")
 		m.wantStatus("GET", "/logs", http.StatusNotFound)
 
 		const twoRounds = 25 * time.Second // --follow pauses for 10 s between them

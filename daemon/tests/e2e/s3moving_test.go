@@ -256,7 +256,7 @@ func (m *moving) follow() {
 	prepare, look, copying, addKey := m.blocks[0], m.blocks[1], m.blocks[2], m.blocks[3]
 	enable, compare, finish := m.blocks[4], m.blocks[5], m.blocks[6]
 	m.python("fill")
-	differences := []string{"in 2 copies", "That fits", "uploads that are not completed"}
+	differences := []string{"the usable space is", "That fits", "uploads that are not completed"}
 	if m.source == "MinIO" {
 		m.run(0, ". $TESTDATA/moving-users.sh")
 		differences = append(differences, "any origin may send signed requests", "--quota-bytes 1073741824B", "new ids")

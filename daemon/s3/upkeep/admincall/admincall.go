@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"weedd/cluster"
 	"weedd/daemon/s3/api/s3error"
@@ -104,6 +105,15 @@ func IsPassing(err error) bool {
 	return volume.IsAny(err, volume.ErrUnavailable, volume.ErrOutcomeUnknown, volume.ErrBusy) ||
 		s3error.CodeOf(err) != "" && s3error.CodeOf(err).Status() == http.StatusServiceUnavailable
 }
+
+// IsSlowDown reports whether the store has told a writer to slow down. The store works then, so the call is worth repeating
+// for SlowDownPatience.
+func IsSlowDown(err error) bool {
+	return volume.IsAny(err, volume.ErrBusy, volume.ErrRoomComing) || s3error.CodeOf(err) == s3error.SlowDown
+}
+
+// SlowDownPatience outlasts the erasure coding or the compaction of a large volume on hard disks, which frees the next room.
+const SlowDownPatience = time.Hour
 
 // Admin is the caller of all that a master sends to the metadata for these calls.
 var Admin = metadata.Caller{Admin: true}

@@ -195,7 +195,13 @@ func checkLines(checks []s3import.Check) (lines []string) {
 func describeRoom(r s3import.Room) string {
 	verdict := "That fits."
 	if !r.Fits {
-		verdict = "That does not fit, with each copy on another host and a tenth left free."
+		verdict = "That does not fit."
+	}
+	if r.Usable != nil {
+		return fmt.Sprintf("The objects need %s, and the usable space is %s. %s", command.FormatBytes(r.Bytes), command.FormatBytes(*r.Usable), verdict)
+	}
+	if !r.Fits {
+		verdict += " Each copy needs another host, and a tenth must stay free."
 	}
 	return fmt.Sprintf("%s in %s need %s, and %s are free. %s",
 		command.FormatBytes(r.Bytes), volume.Count(r.Copies, "copy"), command.FormatBytes(r.Bytes*int64(r.Copies)), command.FormatBytes(r.Free), verdict)

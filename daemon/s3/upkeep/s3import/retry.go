@@ -25,27 +25,43 @@ const briefPatience = time.Second
 const restartPatience = 15 * time.Second
 
 // Repeat calls the source or the store until that succeeds, fails with an error that is not transient, or has failed for the
-// patience.
+// patience. While the store tells it to slow down, it goes on for admincall.SlowDownPatience.
 func Repeat(ctx context.Context, call func() error) error {
-	var firstFailure time.Time
+	var firstFailure, firstSlowDown time.Time
 	for pause := time.Duration(0); ; {
 		err := call()
 		if !isTransient(err) {
 			return err
 		}
-		firstFailure = cmp.Or(firstFailure, time.Now())
+		var isOver bool
+		if isSlowedByStore(err) {
+			firstFailure = time.Time{} // the store works
+			firstSlowDown = cmp.Or(firstSlowDown, time.Now())
+			isOver = time.Since(firstSlowDown) > admincall.SlowDownPatience
+		} else {
+			firstFailure = cmp.Or(firstFailure, time.Now())
+			isOver = time.Since(firstFailure) > patienceWith(err)
+		}
 		pause = pace.NextPause(pause, 20*time.Millisecond, 5*time.Second)
-		limit := patience
-		if _, ok := errors.AsType[likelyDamage](err); ok {
-			limit = briefPatience
-		}
-		if s3error.CodeOf(err) == s3error.ImportNeedsAllMasters {
-			limit = restartPatience
-		}
-		if time.Since(firstFailure) > limit || !pace.Sleep(ctx, pause) {
+		if isOver || !pace.Sleep(ctx, pause) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 	}
+}
+
+func isSlowedByStore(err error) bool {
+	_, isOfSource := errors.AsType[*sourceError](err)
+	return !isOfSource && admincall.IsSlowDown(err)
+}
+
+func patienceWith(err error) time.Duration {
+	if s3error.CodeOf(err) == s3error.ImportNeedsAllMasters {
+		return restartPatience
+	}
+	if _, ok := errors.AsType[likelyDamage](err); ok {
+		return briefPatience
+	}
+	return patience
 }
 
 // fetch is Repeat for a call with a result.

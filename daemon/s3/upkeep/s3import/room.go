@@ -14,7 +14,9 @@ type Room struct {
 	Bytes  int64 `json:"bytes"` // of one copy
 	Copies int   `json:"copies"`
 	Free   int64 `json:"free_bytes"` // on all disks that take writes, without what they must keep free
-	Fits   bool  `json:"fits"`
+	// Usable is the usable space of the status, which then decides. It is nil if that is not known for objects.
+	Usable *int64 `json:"usable_bytes,omitempty"`
+	Fits   bool   `json:"fits"`
 }
 
 // MeasureRoom asks the cluster whether it has room for so many bytes of objects.
@@ -29,9 +31,20 @@ func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, erro
 		return Room{}, err
 	}
 	is := cmp.Or(out.Replication, &cluster.Replicated{})
-	return roomFor(bytes, cmp.Or(is.New, is.Default, new(volume.Placement)).Copies(), view.Nodes), nil
+	return roomIn(view, bytes, cmp.Or(is.New, is.Default, new(volume.Placement)).Copies()), nil
 }
 
+// roomIn judges by the usable space, unless the leader does not know it, or has counted with the copies of files by id.
+func roomIn(view cluster.View, bytes int64, copies int) Room {
+	room := roomFor(bytes, copies, view.Nodes)
+	if view.KnowsUsableSpace() && view.Space.Copies == copies {
+		room.Usable = &view.Space.Usable
+		room.Fits = bytes <= view.Space.Usable
+	}
+	return room
+}
+
+// roomFor judges by whole copies.
 func roomFor(bytes int64, copies int, nodes []cluster.ViewNode) Room {
 	room, usable := Room{Bytes: bytes, Copies: copies}, int64(0)
 	for _, n := range nodes {

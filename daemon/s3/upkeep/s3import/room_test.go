@@ -30,3 +30,24 @@ func TestRoomCountsEachDiskOnceAndOneCopyOnAHost(t *testing.T) {
 		}
 	}
 }
+
+func TestRoomIsTheUsableSpaceWhereTheLeaderKnowsIt(t *testing.T) {
+	t.Parallel()
+	host := cluster.ViewNode{Alive: true, Ready: true, Disks: []volume.DiskReport{{AllB: 100, FreeB: 100}}}
+	inShards := cluster.ViewSpace{Usable: 190, Copies: 2}
+	for name, c := range map[string]struct {
+		space cluster.ViewSpace
+		bytes int64
+		fits  bool
+	}{
+		"shards hold more than copies":          {inShards, 190, true},
+		"but not everything":                    {inShards, 191, false},
+		"an older leader":                       {cluster.ViewSpace{}, 135, true},
+		"the figure is for another replication": {cluster.ViewSpace{Usable: 280, Copies: 1}, 190, false},
+	} {
+		view := cluster.View{Nodes: []cluster.ViewNode{host, host, host}, Space: c.space}
+		if room := roomIn(view, c.bytes, 2); room.Fits != c.fits {
+			t.Errorf("%s: %+v", name, room)
+		}
+	}
+}

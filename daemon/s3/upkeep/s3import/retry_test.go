@@ -1,0 +1,40 @@
+package s3import
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weedd/daemon/s3/api/s3error"
+	"weedd/volume"
+)
+
+func TestAWriteThatIsToldToSlowDownGoesOn(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer   error
+		lasts    time.Duration
+		succeeds bool
+	}{
+		"a busy store":          {volume.ErrBusy, 30 * time.Minute, true},
+		"room is coming":        {volume.ErrRoomComing, 30 * time.Minute, true},
+		"SlowDown":              {s3error.New(s3error.SlowDown, "Slow down."), 30 * time.Minute, true},
+		"room that never comes": {volume.ErrRoomComing, 2 * time.Hour, false},
+		"a store that is down":  {volume.ErrUnavailable, 30 * time.Minute, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			err := Repeat(t.Context(), func() error {
+				switch waited := time.Since(began); {
+				case waited < c.lasts:
+					return c.answer
+				case waited < c.lasts+time.Minute: // an election, for which there must be patience left
+					return volume.ErrUnavailable
+				}
+				return nil
+			})
+			if (err == nil) != c.succeeds {
+				t.Errorf("%s: %v after %v", name, err, time.Since(began))
+			}
+		})
+	}
+}
