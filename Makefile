@@ -176,6 +176,12 @@ moving: ## follow MOVING.md from weedd, E2E_MINIO, E2E_GARAGE and WEED, under a 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
 	$(GO) test -tags e2e -count 1 -timeout 45m ./daemon/tests/drill
 
+year: ## restic backs up and prunes on a host with small disks in memory; E2E_WEEKS (52), E2E_DISKS (6), E2E_DISK_MIB (768)
+	$(GO) test -tags e2e -v -timeout 0 -count 1 -run TestYear ./daemon/tests/e2e/
+
+first-copy: ## fill new hosts with disks until they refuse; E2E_DISKS ('4 6'), E2E_DISK_MIB (8192), E2E_CLIENTS ('8 64'); needs root, and room for the disks
+	$(GO) test -tags e2e -v -timeout 0 -count 1 -run TestFirstCopy ./daemon/tests/e2e/
+
 # The targets with a real SeaweedFS were written for 4.44. With an older one some tests skip,
 # and print NOT CHECKED with the reason.
 override WEED := $(abspath $(WEED))
@@ -241,7 +247,7 @@ bench: build ## measure file ids against a bare HTTP server, in turns; BENCH="-o
 	$(GO) run -tags e2e ./daemon/tests/bench -weedd ./weedd $(BENCH)
 
 # The benchmark makes its networks inside a namespace of its own.
-figures: build ## measure S3 on three hosts with TLS, beside E2E_MINIO and E2E_GARAGE; FIGURES='-rows PUT' selects some, FIGURES='-bench BenchmarkDisks' one host with disks, '-bench HardDisks' modelled hard disks, '-bench Writes' write amplification, and '-bench Clients' backup programs
+figures: build ## measure S3 on three hosts with TLS, beside E2E_MINIO and E2E_GARAGE; FIGURES='-rows PUT' selects some, FIGURES='-bench BenchmarkDisks' one host with disks, '-bench HardDisks' modelled hard disks, '-bench FirstCopy' filling them, '-bench Writes' write amplification, and '-bench Clients' backup programs
 	$(GO) test -tags e2e -v -timeout 1h -run - -bench Figures -benchtime 1x \
 		-exec 'unshare --net --mount $(if $(filter 0,$(shell id -u)),,--map-root-user)' ./daemon/tests/bench -weedd $(CURDIR)/weedd $(FIGURES)
 

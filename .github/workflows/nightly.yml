@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [race, packages, peers, lab, faults, fuzz, soak, protections]
+        part: [race, packages, peers, lab, faults, space, fuzz, soak, protections]
     env:
       PARTS: ${{ matrix.part }}
       SOAKTIME: 1h # for each of its four kinds of seeds

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"weedd/daemon/tests/warnings"
 	"weedd/volume/base/testkit"
@@ -86,7 +87,10 @@ const notAllowed = 77
 
 // runAlone runs the test t in a process with its own network and /tmp, so that it neither
 // disturbs the machine nor leaves anything there.
-func runAlone(t *testing.T, binary string) {
+func runAlone(t *testing.T, binary string) { runAloneFor(t, binary, 10*time.Minute) }
+
+// runAloneFor is runAlone with another time limit.
+func runAloneFor(t *testing.T, binary string, limit time.Duration) {
 	dir := t.TempDir()
 	bin := filepath.Join(dir, "bin")
 	if err := os.Mkdir(bin, 0o755); err != nil {
@@ -98,7 +102,7 @@ func runAlone(t *testing.T, binary string) {
 	if err := os.Symlink("weedd", filepath.Join(bin, "weed")); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout=10m", "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
+	cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout="+limit.String(), "-test.run=^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
 	cmd.Env = append(os.Environ(), "E2E_ALONE="+dir, "PATH=/tmp/bin:"+os.Getenv("PATH"), "TMPDIR=/tmp")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if os.Getuid() != 0 {
