@@ -62,11 +62,14 @@ func BenchmarkHardDisks(b *testing.B) {
 // hardDisks are disks whose images are as slow as their models. Those take no time at first.
 type hardDisks struct {
 	*disks
+	size   int64 // of each
 	models []*harddisk.Disk
 }
 
-func mountHardDisks(b *testing.B, count int) *hardDisks {
-	d := &hardDisks{disks: &disks{dir: scratchDir(b, *keptDir), count: count}}
+func mountHardDisks(b *testing.B, count int) *hardDisks { return mountHardDisksOf(b, count, 200<<30) }
+
+func mountHardDisksOf(b *testing.B, count int, size int64) *hardDisks {
+	d := &hardDisks{disks: &disks{dir: scratchDir(b, *keptDir), count: count}, size: size}
 	must(b, sh(nil, `mkdir "$1/images"; mount -t tmpfs -o size=75% none "$1/images"`, d.dir))
 	b.Cleanup(func() { must(b, sh(nil, `umount --lazy "$1/images"`, d.dir)) })
 	for i := range count {
@@ -80,8 +83,8 @@ func (d *hardDisks) path(i int) string { return filepath.Join(d.dir, fmt.Sprint(
 // mountBlank mounts a further disk at path.
 func (d *hardDisks) mountBlank(b *testing.B, path string) *harddisk.Disk {
 	model, name := harddisk.New(0), filepath.Join(d.dir, "images", fmt.Sprint(len(d.models)))
-	must(b, sh(nil, `truncate --size 200G "$1"; mkdir -p "$1.slow" "$2"
-		mkfs.ext4 -q -T largefile -J size=64 -E lazy_itable_init=1,lazy_journal_init=1 "$1"`, name, path))
+	must(b, sh(nil, `truncate --size "$3" "$1"; mkdir -p "$1.slow" "$2"
+		mkfs.ext4 -q -T largefile -J size=64 -E lazy_itable_init=1,lazy_journal_init=1 "$1"`, name, path, fmt.Sprint(d.size)))
 	image, err := os.OpenFile(name, os.O_RDWR, 0)
 	must(b, err)
 	unmount, err := model.Mount(image, name+".slow")
