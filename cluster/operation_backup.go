@@ -128,6 +128,9 @@ type Restore struct {
 	// Reuse also takes numbers that this cluster has used for volumes of its own, which are deleted. It deletes
 	// those that are read-only and vacant.
 	Reuse bool `json:"reuse,omitempty"`
+	// InWaves has volumes go into shards as soon as they are filled, if the settings would put them there later. It is
+	// only for a leader that has answered with RestoreWaiting.
+	InWaves bool `json:"in_waves,omitempty"`
 	// Planned is what the earlier pages of a dry run would take, see Plan.
 	Planned []PlannedLoad `json:"planned,omitempty"`
 }
@@ -176,6 +179,7 @@ const (
 	RestoreFilling RestoreState = "filling" // its entry waits for the log, since this request or an earlier one
 	RestoreInUse   RestoreState = "in_use"  // the cluster has this volume, and it stays as it is
 	RestoreRefused RestoreState = "refused"
+	RestoreWaiting RestoreState = "waiting" // it has no room until other volumes are in shards; ask again
 )
 
 // RestoreOutcome is the result of a Restore for one volume.
@@ -190,7 +194,7 @@ type RestoreOutcome struct {
 	// Taken is set by a dry run with Reuse. It describes a volume of this cluster that must first give the
 	// number up.
 	Taken *volume.Spec `json:"taken,omitempty"`
-	// Why is the reason for a refusal, with what to do. Otherwise it is "" unless no copy of the volume
+	// Why is the reason for a refusal or a wait. Otherwise it is "" unless no copy of the volume
 	// can be read.
 	Why string `json:"why,omitempty"`
 }

@@ -36,3 +36,8 @@ func (restores AbandonedRestores) LeftPartial(id CopyID, generation uint32, size
 		return generation <= a.Generation && size < a.End && slices.Contains(a.Copies, id)
 	})
 }
+
+// StaysWhole reports whether a restored volume with that spec is kept out of shards, whatever the cluster's settings are.
+func (r Restoring) StaysWhole(spec Spec) bool {
+	return r.Form == FormPlain || r.ReadOnly || !spec.TTL.IsZero() || spec.Placement.Copies() == 1
+}

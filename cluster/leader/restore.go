@@ -87,7 +87,7 @@ func (t *term) handleRestore(ctx context.Context, r cluster.Restore) (out cluste
 		return out, err
 	}
 	r.Reuse = r.Reuse && t.opt.Log.Allows(catalog.ReuseVersion) == nil
-	request := placement.RestoreRequest{Restore: r, Usual: t.opt.DefaultReplication}
+	request := placement.RestoreRequest{Restore: r, Usual: t.opt.DefaultReplication, Code: t.opt.Coding()}
 	if r.Reuse {
 		if request.Yielding, err = t.freeNumbers(ctx, r); err != nil {
 			return out, fmt.Errorf("restore: %w", err)

@@ -21,7 +21,8 @@ type RestorePlan struct {
 type RestoreRequest struct {
 	cluster.Restore
 	Usual   volume.Placement // the default replication
-	Unheard []string         // nodes that may have foreign volumes which the view lacks
+	Code    CodeSettings
+	Unheard []string // nodes that may have foreign volumes which the view lacks
 	// Yielding are the volumes of this cluster that a dry run counts as deleted, although they have the
 	// numbers of the backup's.
 	Yielding map[volume.ID]bool
@@ -47,6 +48,12 @@ func PlanRestore(v View, cat *catalog.Catalog, settings Settings, req RestoreReq
 		}
 		plan.Outcomes = append(plan.Outcomes, o)
 		if len(o.Nodes) > 0 {
+			if p.goesIntoShards(o.Spec, b.Restoring) {
+				p.isRoomComing = true
+				if req.InWaves {
+					b.Restoring.Form = volume.FormShards
+				}
+			}
 			plan.Volumes = append(plan.Volumes, p.newLife(b, o))
 		}
 	}
@@ -65,6 +72,8 @@ type restorePlanner struct {
 	req       RestoreRequest
 	volumes   map[volume.ID]*Volume
 	allStrays map[volume.ID][]Stray // those of earlier lives, too
+	// isRoomComing says that volumes will go into shards, of the cluster or of this plan.
+	isRoomComing bool
 }
 
 func newRestorePlanner(v View, cat *catalog.Catalog, settings Settings, req RestoreRequest) *restorePlanner {
@@ -73,6 +82,7 @@ func newRestorePlanner(v View, cat *catalog.Catalog, settings Settings, req Rest
 	for _, s := range v.Strays {
 		p.allStrays[s.Report.Volume] = append(p.allStrays[s.Report.Volume], s)
 	}
+	p.isRoomComing = p.expectsRoom()
 	return p
 }
 
@@ -200,8 +210,15 @@ func (p *restorePlanner) place(b cluster.RestoreVolume) (cluster.RestoreOutcome,
 	blocked := func(s *candidate) bool {
 		return slices.Contains(s.Blocked, b.Volume) || slices.ContainsFunc(p.allStrays[b.Volume], func(o Stray) bool { return o.Node == s.ID && o.Report.IsForeign() })
 	}
-	if vol := p.volumes[b.Volume]; vol != nil {
+	vol := p.volumes[b.Volume]
+	if vol != nil {
 		p.release(vol) // the new copies replace its present ones
+	}
+	startsOver := vol != nil && vol.Entry.Restoring != nil // it has had its turn
+	if p.isRoomComing && !startsOver {
+		if o, decided := p.placeBesideShards(spec, b.Restoring.Log.End, blocked); decided {
+			return o, nil
+		}
 	}
 	nodes, err := p.reserve(spec, b.Restoring.Log.End, blocked)
 	switch {

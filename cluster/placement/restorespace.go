@@ -87,28 +87,35 @@ func (r restoreSpace) hasRoom(s *candidate, kind volume.DiskType, size int64, sh
 	return s.hasFreeSlot(kind) && (d == nil || d.fsUsageWith(size) <= share)
 }
 
-// reserve returns the nodes for all copies of a volume, the primary first, and counts their space as
-// taken. Emptier disks come first, and then nodes as for a new volume.
+// reserve returns the nodes for all copies of a volume, the primary first, and counts their space as taken.
 func (r restoreSpace) reserve(spec volume.Spec, size int64, blocked func(*candidate) bool) ([]volume.NodeID, error) {
+	for _, share := range []float64{highWatermark, restoreFillLimit} { // fill disks further only if it fits nowhere else
+		fits := func(s *candidate) bool { return !blocked(s) && r.hasRoom(s, spec.Disk, size, share) }
+		if nodes := r.reserveOn(spec, size, fits); nodes != nil {
+			return nodes, nil
+		}
+	}
+	return nil, r.errNoNodes(spec, size, blocked)
+}
+
+// reserveOn is reserve among the nodes where the volume fits, and returns nil if they are too few. Emptier disks come
+// first, and then nodes as for a new volume.
+func (r restoreSpace) reserveOn(spec volume.Spec, size int64, fits func(*candidate) bool) []volume.NodeID {
 	for _, s := range r.all {
 		s.specCopies = 0 // findFullLayout sorts by this first, so here it holds the disk's percentage in use
 		if d := r.roomiestDisk(s, spec.Disk); d != nil {
 			s.specCopies = int(100 * d.fullnessWith(0))
 		}
 	}
-	for _, share := range []float64{highWatermark, restoreFillLimit} { // fill disks further only if it fits nowhere else
-		usable := func(s *candidate) bool {
-			return s.SupportsRestore && !blocked(s) && r.hasRoom(s, spec.Disk, size, share)
-		}
-		if nodes := r.findFullLayout(GrowRequest{Spec: spec}, usable); nodes != nil {
-			for _, id := range nodes {
-				r.addBytes(r.byID[id], spec.Disk, size)
-			}
-			r.reserveVolume(nodes, spec.Disk)
-			return nodes, nil
-		}
+	nodes := r.findFullLayout(GrowRequest{Spec: spec}, func(s *candidate) bool { return s.SupportsRestore && fits(s) })
+	if nodes == nil {
+		return nil
 	}
-	return nil, r.errNoNodes(spec, size, blocked)
+	for _, id := range nodes {
+		r.addBytes(r.byID[id], spec.Disk, size)
+	}
+	r.reserveVolume(nodes, spec.Disk)
+	return nodes
 }
 
 // errNoNodes says, node by node, why reserve has found no place for a volume. The error matches ErrAway if waiting may

@@ -134,6 +134,9 @@ type fakeCluster struct {
 	// fault, if set, may fail a call: "create", "describe", "append" after each record, or "put".
 	fault func(call string, id volume.ID) error
 
+	// withhold, if set, may answer for a volume in place of an entry.
+	withhold func(volume.ID) cluster.RestoreState
+
 	view  cluster.View
 	usual volume.Placement
 
@@ -185,7 +188,7 @@ func (c *fakeCluster) Operate(ctx context.Context, op cluster.Operation) (out cl
 	default:
 		for _, v := range op.Restore.Volumes {
 			v.Spec.Placement = *cmp.Or(op.Restore.Replication, &v.Spec.Placement)
-			out.Restore = append(out.Restore, cluster.RestoreOutcome{Volume: v.Volume, State: c.restore(v, op.Restore.DryRun), Spec: v.Spec})
+			out.Restore = append(out.Restore, c.restore(v, op.Restore.DryRun))
 		}
 	}
 	return out, nil
@@ -221,16 +224,22 @@ func (c *fakeCluster) inventory(q cluster.InventoryQuery) *cluster.Inventory {
 	return inv
 }
 
-func (c *fakeCluster) restore(asked cluster.RestoreVolume, dryRun bool) cluster.RestoreState {
+func (c *fakeCluster) restore(asked cluster.RestoreVolume, dryRun bool) cluster.RestoreOutcome {
+	o := cluster.RestoreOutcome{Volume: asked.Volume, State: cluster.RestoreFilling, Spec: asked.Spec}
 	switch v := c.volumes[asked.Volume]; {
+	case c.withhold != nil && c.withhold(asked.Volume) != "":
+		o.State = c.withhold(asked.Volume)
 	case v != nil && v.entry.Origin != asked.Origin:
-		return cluster.RestoreRefused
+		o.State = cluster.RestoreRefused
 	case v != nil && v.entry.Restoring == nil:
-		return cluster.RestoreInUse
-	case !dryRun && (v == nil || v.entry.Restoring.Log != asked.Restoring.Log):
+		o.State = cluster.RestoreInUse
+	case v == nil || v.entry.Restoring.Log != asked.Restoring.Log:
+		o.Nodes = []cluster.NodeID{"n"}
+	}
+	if o.Nodes != nil && !dryRun {
 		c.volumes[asked.Volume] = &fakeVolume{volume.Entry{Volume: asked.Volume, State: volume.StateNew, Origin: asked.Origin, Restoring: &asked.Restoring}, slices.Clone(superBlock)}
 	}
-	return cluster.RestoreFilling
+	return o
 }
 
 func (c *fakeCluster) Describe(_ context.Context, id volume.ID, _ []volume.LogPrefix) (bulk.Description, error) {

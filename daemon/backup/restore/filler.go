@@ -50,6 +50,9 @@ type filling struct {
 	advanced  bool  // in this round
 	waitsFor  error // why the last round did not end it
 	ended     bool
+
+	wasBegun     bool // by an earlier request
+	waitsForRoom bool // it has no entry until a later wave
 }
 
 func (v *filling) fail(err error) {
@@ -74,8 +77,13 @@ func (v *filling) noteOutcome(outcome cluster.RestoreOutcome, replication *volum
 	r := v.result
 	r.Why, r.Wanted, v.waitsFor = outcome.Why, nil, errNotCreated
 	r.WasTaken = r.WasTaken || outcome.Taken != nil
+	v.wasBegun = outcome.State == cluster.RestoreFilling && len(outcome.Nodes) == 0
+	v.waitsForRoom = outcome.State == cluster.RestoreWaiting
+	if v.waitsForRoom {
+		v.waitsFor = errNoRoomYet
+	}
 	switch outcome.State {
-	case cluster.RestoreFilling:
+	case cluster.RestoreFilling, cluster.RestoreWaiting:
 		r.State, r.Spec, r.Why = VolumeRestored, outcome.Spec, ""
 		if r.Spec != wanted {
 			r.Wanted = &wanted
@@ -108,13 +116,17 @@ type filler struct {
 	cluster   Cluster
 	selection *Selection
 	opt       VolumeOptions
-	before    replications        // of the cluster
+	before    replications // of the cluster
+	inWaves   bool
 	salvages  *semaphore.Weighted // of parallelSalvages
 }
 
-// restore creates all entries before it sends a log. So a backup that is made meanwhile knows what
-// it lacks.
+// restore creates all entries that have room before it sends a log. So a backup that is made meanwhile knows that it
+// lacks those.
 func (f filler) restore(ctx context.Context, volumes []*filling) error {
+	if f.inWaves {
+		f.opt.Progress.Notice("whole copies of all volumes do not fit, so the restore pauses whenever earlier ones must first go into shards")
+	}
 	if err := f.freeNumbers(ctx, volumes); err != nil {
 		return err
 	}
@@ -129,13 +141,18 @@ func (f filler) restore(ctx context.Context, volumes []*filling) error {
 func (f filler) request(ctx context.Context, volumes []*filling, dryRun bool) error {
 	outcomes, err := requestVolumes(ctx, f.cluster, f.requestFor(volumes, dryRun))
 	for i, outcome := range outcomes {
-		volumes[i].noteOutcome(outcome, f.opt.Replication)
+		v := volumes[i]
+		if f.inWaves && v.waitsForRoom && outcome.State == cluster.RestoreRefused { // the room of the last shards is reported late
+			v.waitsFor = errors.New(outcome.Why)
+			continue
+		}
+		v.noteOutcome(outcome, f.opt.Replication)
 	}
 	return err
 }
 
 func (f filler) requestFor(volumes []*filling, dryRun bool) cluster.Restore {
-	request := cluster.Restore{Cluster: f.selection.settings.Cluster, Replication: f.opt.Replication, DryRun: dryRun, Reuse: true}
+	request := cluster.Restore{Cluster: f.selection.settings.Cluster, Replication: f.opt.Replication, DryRun: dryRun, Reuse: true, InWaves: f.inWaves}
 	for _, v := range volumes {
 		asked := restoreVolume(v.saved)
 		asked.Restoring.Log = v.target
@@ -204,8 +221,8 @@ func (f filler) runRound(ctx context.Context, pending []*filling) error {
 	return g.Wait()
 }
 
-// lookUpOrCreate returns the entries of the volumes. It asks again for those that have none: the
-// leader gives up an entry if its copies cannot be created.
+// lookUpOrCreate returns the entries of the volumes. It asks again for those that have none: they
+// wait for room, or the leader has given up an entry whose copies cannot be created.
 func (f filler) lookUpOrCreate(ctx context.Context, page []*filling) (map[volume.ID]cluster.InventoryVolume, error) {
 	living, err := lookUp(ctx, f.cluster, idsOf(page))
 	if err != nil {
@@ -216,6 +233,8 @@ func (f filler) lookUpOrCreate(ctx context.Context, page []*filling) (map[volume
 		v.advanced = false
 		switch _, exists := living[v.saved.ID]; {
 		case exists:
+		case v.waitsForRoom:
+			absent = append(absent, v)
 		case v.recreated == maxRecreations:
 			v.fail(errors.New("its copies cannot be created; weedd events says why"))
 		case v.committed < v.target.End:

@@ -89,6 +89,9 @@ func Volumes(ctx context.Context, c Cluster, s *Selection, opt VolumeOptions) (r
 	if err := f.request(ctx, all, true); err != nil {
 		return report, err
 	}
+	if f.inWaves, err = f.planWaves(ctx, inState(all, VolumeRestored)); err != nil {
+		return report, err
+	}
 	if len(inState(all, VolumeRefused)) > 0 {
 		for _, v := range inState(all, VolumeRestored) {
 			v.result.State, v.result.Wanted = VolumeSkipped, nil

@@ -1,0 +1,74 @@
+package placement
+
+import (
+	"slices"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// A volume returns from a backup as whole copies, which take more room than its shards will. So a store that codes takes
+// a large backup in waves: a volume that does not fit yet waits until earlier ones are in shards.
+
+// goesIntoShards reports whether the settings put such a volume into shards, and whether there are nodes for them.
+func (p *restorePlanner) goesIntoShards(spec volume.Spec, r volume.Restoring) bool {
+	if !p.req.Code.appliesTo(spec.Collection) || r.StaysWhole(spec) {
+		return false
+	}
+	nodes := slices.DeleteFunc(slices.Clone(p.all), func(s *candidate) bool { return !s.isStaying() || !s.Ready })
+	if len(nodes) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(p.req.Code.shardSchemes(), func(l shardLayout) bool {
+		l.nodes = nodes
+		l.distribute(spec.Placement)
+		return l.savesSpace(&volume.Entry{Spec: spec}, r.Log.End) && l.survivesLosses(spec.Placement, 0)
+	})
+}
+
+// expectsRoom reports whether erasure coding will free room, by volumes that the cluster has or that a dry run has planned.
+func (p *restorePlanner) expectsRoom() bool {
+	if p.req.Code.IdleAfter == 0 {
+		return false
+	}
+	return len(p.req.Planned) > 0 || slices.ContainsFunc(p.view.Volumes, func(vol Volume) bool {
+		switch e := vol.Entry; {
+		case e.Coding != nil:
+			return e.Coding.Stage == volume.CodingBegun
+		case e.Restoring != nil:
+			return p.goesIntoShards(e.Spec, *e.Restoring)
+		default:
+			return e.State == volume.StateFull && p.goesIntoShards(e.Spec, volume.Restoring{Log: volume.LogPrefix{End: vol.size()}, Form: e.Form})
+		}
+	})
+}
+
+// placeBesideShards chooses nodes that keep room for the shards of earlier volumes, or lets the volume wait for such room.
+// decided is false if waiting would not help, because something else than room is lacking.
+func (p *restorePlanner) placeBesideShards(spec volume.Spec, size int64, blocked func(*candidate) bool) (o cluster.RestoreOutcome, decided bool) {
+	keepsRoom := func(s *candidate) bool { return !blocked(s) && p.keepsRoomForShards(s, spec.Disk, size) }
+	if nodes := p.reserveOn(spec, size, keepsRoom); nodes != nil {
+		return cluster.RestoreOutcome{State: cluster.RestoreFilling, Spec: spec, Nodes: nodes}, true
+	}
+	lacksOnlyRoom := func(s *candidate) bool {
+		isFull := slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Full })
+		return s.isStaying() && s.Ready && s.SupportsRestore && !blocked(s) && (isFull || s.hasFreeSlot(spec.Disk))
+	}
+	if p.findFullLayout(GrowRequest{Spec: spec}, lacksOnlyRoom) == nil {
+		return o, false
+	}
+	return cluster.RestoreOutcome{State: cluster.RestoreWaiting, Spec: spec, Why: "it has no room until other volumes are in shards"}, true
+}
+
+// keepsRoomForShards reports whether s takes a copy of that size, and then still has its reserve and the room of two
+// volumes: one for a compaction, and one for shards.
+func (r restoreSpace) keepsRoomForShards(s *candidate, kind volume.DiskType, size int64) bool {
+	d := r.roomiestDisk(s, kind)
+	if d == nil || d.fs.totalBytes <= 0 { // its size is not known
+		return s.hasFreeSlot(kind)
+	}
+	// A node reports its free space later than its copies, so the bytes of the last wave may be missing from that.
+	free := min(d.fs.freeBytes+d.fs.pendingFreeBytes, d.fs.totalBytes-d.volumeBytes)
+	kept := d.fs.minFreeBytes + 2*max(d.fs.largestCopy, size)
+	return s.hasFreeSlot(kind) && free-size >= kept
+}
