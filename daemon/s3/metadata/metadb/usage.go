@@ -14,6 +14,7 @@ type usage struct {
 type measurement struct {
 	at         time.Time
 	size       int64
+	logSize    int64
 	disk       uint64
 	nearlyFull bool
 }
@@ -21,6 +22,12 @@ type measurement struct {
 // Size returns the bytes that the rows take on disk. The log comes on top, and so do the files that
 // only the checkpoint still has.
 func (db *DB) Size() int64 { return db.measure().size }
+
+// SizeWithLog adds raft's files to Size. Only they have the newest rows, which are all rows of a small store.
+func (db *DB) SizeWithLog() int64 {
+	m := db.measure()
+	return m.size + m.logSize
+}
 
 // DiskSize returns the size of the disk with the rows; 0 if that is not known.
 func (db *DB) DiskSize() uint64 { return db.measure().disk }
@@ -44,6 +51,7 @@ func (db *DB) measure() (m measurement) {
 		m.size = int64(e.db.Metrics().DiskSpaceUsage())
 		return nil
 	})
+	m.logSize = db.measureLog()
 	if disk, err := db.fs.GetDiskUsage(db.dir); err == nil {
 		m.disk = disk.TotalBytes
 		m.nearlyFull = disk.AvailBytes < Reserve(disk.TotalBytes, uint64(m.size))
@@ -51,6 +59,18 @@ func (db *DB) measure() (m measurement) {
 	m.at = time.Now()
 	db.usage.latest.Store(&m)
 	return m
+}
+
+// measureLog adds up the files beside the directories of the rows and the checkpoints. It leaves out what it cannot see,
+// and bypasses the guard, so that a figure never stops the DB.
+func (db *DB) measureLog() (size int64) {
+	names, _ := db.fs.FS.List(db.dir)
+	for _, name := range names {
+		if info, err := db.fs.FS.Stat(db.path(name)); err == nil && !info.IsDir() {
+			size += info.Size()
+		}
+	}
+	return size
 }
 
 // Reserve returns how many bytes of a disk must stay free for rows of that size.

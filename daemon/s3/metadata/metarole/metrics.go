@@ -36,7 +36,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 	gauge("s3_ports", "Masters that are up and serve S3.", int64(len(v.Addresses())))
 	for _, m := range v.Members {
 		if m.ID == self {
-			gauge("names_bytes", "Bytes that the rows of the metadata take on this master's disk.", m.Size)
+			gauge("names_bytes", "Bytes that the rows and the log of the metadata take on this master's disk.", m.Size)
 			gauge("names_disk_full", "1 while this master's disk is too full for more metadata.", oneIf(m.Full))
 			gauge("names_damaged", "1 while this master runs on metadata in which the scrub has found damage.", oneIf(m.Damage != ""))
 			if v.Contents != nil {

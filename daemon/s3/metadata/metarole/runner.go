@@ -177,7 +177,7 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 		_ = group.AwaitApplied(ctx, req.Await) // the report's Applied shows whether it has
 	}
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag), Compared: r.hasCompared(),
-		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().Size(), Full: m.NearlyFull(), Damage: r.role.scrubber.found()}
+		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().SizeWithLog(), Full: m.NearlyFull(), Damage: r.role.scrubber.found()}
 	if rep.Leads {
 		rep.Contents, rep.Targets = readContents(m.DB(), &r.buckets, r.role.opts)
 	}
