@@ -91,7 +91,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	main := t.mainReplication(cat, &v, usual)
 	v.Space = t.space.sum(v.Nodes, main.Copies(), func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) })
 	t.addDeletedObjects(&v)
-	t.fillShortfalls(&v, observed, cat, now)
+	worstLoss := t.fillShortfalls(&v, observed, cat, now)
 
 	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, alive: aliveNodes(v.Nodes), catalog: cat,
 		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
@@ -130,7 +130,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		leftOverProblems(v.LeftOvers), t.adopter.notAdoptedProblems(), stuckConversions,
 		secondClusterProblems(cat, members, &v),
 		wrongKey.problems(), noKeyProblems(t.opt.AdmitsAnyNode), t.sharedNameProblems(members), deniedDeleteProblems(members), takeoverProblems(cat, observed, members, &v),
-		loneWriteProblems(members, troubled, &v), noRoom, shortfallProblems(&v), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
+		loneWriteProblems(members, troubled, &v), noRoom, shortfallProblems(&v, worstLoss), t.clusterProblems(troubled, &adv), t.floating.problems(v.Floating, now),
 	)
 	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
 	dropHopelessEstimate(&v)

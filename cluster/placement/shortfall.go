@@ -8,8 +8,8 @@ import (
 	"weedd/volume"
 )
 
-// MayLackRoom reports whether Shortfall can be more than 0 for some node. It needs no volumes.
-func MayLackRoom(nodes []Node) bool {
+// MayLackRoom reports whether the loss of so many nodes can leave a shortfall. It needs no volumes.
+func MayLackRoom(nodes []Node, losses int) bool {
 	mostUsed, leastRoom := int64(0), int64(math.MaxInt64)
 	for _, n := range nodes {
 		if !n.Ready { // what it had is not known
@@ -19,30 +19,63 @@ func MayLackRoom(nodes []Node) bool {
 			mostUsed, leastRoom = max(mostUsed, int64(d.AllB)-int64(d.FreeB)), min(leastRoom, roomBeside(d, 1))
 		}
 	}
-	return mostUsed > leastRoom
+	return int64(losses)*mostUsed > leastRoom
 }
 
 // Shortfall places the copies of a node elsewhere, on paper, and returns the bytes for which the disks have no room
 // while uploads go on. With a dir, only the copies in that directory count. A copy that no node could take, however
 // empty, does not count. Copies that volumes lack count too, since an entry forgets the copies of a disk that fails.
-func Shortfall(v View, node volume.NodeID, dir string) (lacking int64) {
+func Shortfall(v View, node volume.NodeID, dir string) int64 {
+	return shortfall(v, loss{nodes: []volume.NodeID{node}, dir: dir})
+}
+
+// ShortfallOfTwo is Shortfall for two nodes that are lost together.
+func ShortfallOfTwo(v View, a, b volume.NodeID) int64 {
+	return shortfall(v, loss{nodes: []volume.NodeID{a, b}})
+}
+
+// A loss is of whole nodes, or with dir of that directory of one node.
+type loss struct {
+	nodes []volume.NodeID
+	dir   string
+}
+
+func (l loss) hits(node volume.NodeID) bool { return slices.Contains(l.nodes, node) }
+
+// copiesToReplace returns the holders that vol would lose. If it loses none but lacks a copy, the zero Holder stands for that.
+func (l loss) copiesToReplace(vol *Volume) (lost []volume.Holder) {
+	for _, node := range l.nodes {
+		if h, _, holds := vol.Entry.Holder(node); holds && (l.dir == "" || !vol.isOutsideDir(h, l.dir)) {
+			lost = append(lost, h)
+		}
+	}
+	if len(lost) == 0 && vol.lacksHolders() {
+		return []volume.Holder{{}}
+	}
+	return lost
+}
+
+func shortfall(v View, l loss) (lacking int64) {
 	p := newPlanner(v, Settings{})
 	for vol := range v.eachVolume {
-		h, _, holds := vol.Entry.Holder(node)
-		leaves := holds && (dir == "" || !vol.isOutsideDir(h, dir))
-		if !leaves && !vol.lacksHolders() {
+		lost := l.copiesToReplace(vol)
+		if len(lost) == 0 {
 			continue
 		}
-		heirs := p.heirsOf(vol, node, dir != "")
-		if len(heirs) == 0 {
-			continue
-		}
+		holders := slices.DeleteFunc(volume.NodesOf(slices.Concat(vol.Entry.InSync, vol.Entry.Joining)), l.hits)
 		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, vol.Entry), 1) }
-		roomiest := slices.MaxFunc(heirs, func(a, b *candidate) int { return cmp.Compare(room(a), room(b)) })
-		if size := vol.expectedBytes(h); size <= room(roomiest) {
-			roomiest.incoming += size
-		} else {
-			lacking += size
+		for _, h := range lost {
+			heirs := p.heirsOf(vol, holders, l)
+			if len(heirs) == 0 {
+				break
+			}
+			roomiest := slices.MaxFunc(heirs, func(a, b *candidate) int { return cmp.Compare(room(a), room(b)) })
+			holders = append(holders, roomiest.ID)
+			if size := vol.expectedBytes(h); size <= room(roomiest) {
+				roomiest.incoming += size
+			} else {
+				lacking += size
+			}
 		}
 	}
 	return lacking
@@ -54,17 +87,16 @@ func (vol *Volume) lacksHolders() bool {
 	return e.Coding == nil && e.State != volume.StateExpired && len(e.InSync)+len(e.Joining) < e.Copies()
 }
 
-// heirsOf lists the nodes that could take what node has of vol, if they had room. mayStay includes node itself.
-func (p *planner) heirsOf(vol *Volume, node volume.NodeID, mayStay bool) (heirs []*candidate) {
+// heirsOf lists the nodes that could take a lost copy of vol beside its other holders, if they had room.
+func (p *planner) heirsOf(vol *Volume, others []volume.NodeID, l loss) (heirs []*candidate) {
 	e := vol.Entry
-	others := slices.DeleteFunc(volume.NodesOf(slices.Concat(e.InSync, e.Joining)), func(id volume.NodeID) bool { return id == node })
 	mayDoubleUp := e.Coding != nil && len(others) >= vol.NodesNeeded()
 	if e.Coding == nil && len(others) >= e.Copies() { // its replacement is on the way
 		return nil
 	}
 	for _, s := range p.all {
 		switch {
-		case !s.acceptsCopies() || s.ID == node && !mayStay:
+		case !s.acceptsCopies() || l.hits(s.ID) && l.dir == "":
 		case slices.Contains(others, s.ID):
 			if mayDoubleUp {
 				heirs = append(heirs, s)

@@ -114,7 +114,7 @@ func TestWhatTheLossOfADiskWouldLeaveWithoutRoom(t *testing.T) {
 		"holders can take more shards":   {twice(1, "abcdef", 0, 0, 0, 0, 0, 20), 30 * gib / 4},
 		"each disk must have one shard":  {twice(2, "abcdef", 0, 0, 0, 0, 0, 0), 0},
 	} {
-		if got := placement.Shortfall(c.View, "a", ""); got != c.want || got > 0 && !placement.MayLackRoom(c.Nodes) {
+		if got := placement.Shortfall(c.View, "a", ""); got != c.want || got > 0 && !placement.MayLackRoom(c.Nodes, 1) {
 			t.Errorf("%s: %d bytes lack, want %d", name, got, c.want)
 		}
 	}
