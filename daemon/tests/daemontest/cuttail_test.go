@@ -57,6 +57,18 @@ func exportInto(t *testing.T, dir, command string) (daemontest.Output, string) {
 	return daemontest.Command(t.Context(), cli.Env{}, args...), *out
 }
 
+// formerDiskWith returns a directory of volumes that has the one in dir set aside, and an unreadable copy of it in use.
+func formerDiskWith(t *testing.T, dir string) string {
+	volumes := t.TempDir()
+	logs, _ := filepath.Glob(filepath.Join(dir, "*.dat"))
+	err := errors.Join(os.WriteFile(filepath.Join(volumes, filepath.Base(logs[0])), nil, 0o600),
+		os.Mkdir(filepath.Join(volumes, "aside"), 0o700), os.Rename(dir, filepath.Join(volumes, "aside", "copy")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return volumes
+}
+
 func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 	t.Parallel()
 	for name, roles := range map[string][]cluster.Role{"one node": oneFullNode, "the master stays up": {cluster.RoleMaster, cluster.RoleVolume}} {
@@ -100,7 +112,9 @@ func TestObjectsThatRecoveryCutsOffAreCountedAndCanBeExported(t *testing.T) {
 				if out := daemontest.Command(t.Context(), cli.Env{}, "volume", "import", unpacked, path, "--volume", l.blobsOf("earlier")[0].ID.Volume.String()); out.Exit != 0 {
 					t.Fatalf("%+v", out)
 				}
-				d.want("weedd s3 salvage --from "+unpacked, 1, "repaired: photos/later", "not repaired: photos/damaged")
+				empty := t.TempDir()
+				d.want("weedd s3 salvage --from "+empty, 2, "has no volume of S3")
+				d.want("weedd s3 salvage --from "+empty+" --from "+formerDiskWith(t, unpacked), 1, "is left out", "repaired: photos/later", "not repaired: photos/damaged")
 				l.expect(gateway, "/later", later)
 				d.want("weedd s3 check --accept-loss", 0)
 				d.want("weedd s3 salvage --from "+advice[2], 0, "not repaired: photos/damaged")

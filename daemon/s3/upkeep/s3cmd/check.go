@@ -79,8 +79,8 @@ func (o *checkOptions) run(cmd *cobra.Command) error {
 	switch missing := int(result.Missing.Blobs); {
 	case missing > 0:
 		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s %s missing; if a volume server is down, start it, since its return may end this; a replica gets them from its source by itself; "+
-			"otherwise see weedd status, which names any directory in cut/ that may have the bytes, for a week; "+
-			"then repair those objects from a backup with weedd restore DIR s3:// --repair, store them again, or accept the loss with --accept-loss",
+			"otherwise see weedd status, which names any mounted disk that may have the bytes, and for a week any such directory in cut/; "+
+			"then repair those objects from a backup with weedd restore DIR s3:// --repair, or store them again; the status says when only accepting the loss is left",
 			volume.Count(missing, "blob"), volume.Agree(missing, "is", "are")))
 	case len(result.Skipped) > 0:
 		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s had to be skipped; see weedd status", volume.Count(len(result.Skipped), "volume")))

@@ -63,7 +63,8 @@ again in a bucket, but written unencrypted into a directory. Objects with a clie
 (SSE-C) can go only into a bucket. If a part of one has a gap, its copy ends there.
 
 With --from, the command instead repairs objects that have their metadata but lack data. It
-takes that from the directory cut or aside of a disk, which "weedd status" names.
+takes that from the directory cut or aside of a disk, or from the volumes of a disk that was
+replaced or removed. "weedd status" names them.
 
 Run this command on a master's host, or on a host listed in access.admin.
 

@@ -53,6 +53,9 @@ func (o *salvageOptions) runFrom(cmd *cobra.Command) error {
 			return command.UsageError("--from: %v", err)
 		}
 	}
+	if len(r.volumes) == 0 {
+		return command.UsageError("--from: %s has no volume of S3; name the directory cut or aside of a disk, or weedd-node/volumes of a former one", strings.Join(o.from, " or "))
+	}
 	var checked checkResult
 	result := repairResult{Contents: []repairedContent{}}
 	err := o.call(cmd, func(c *admin.Cluster) (err error) {
@@ -109,7 +112,7 @@ type repair struct {
 	missing map[volume.FileID]collector.Missing
 }
 
-// findVolumes adds the volumes of S3 in a directory, or in those directly below it.
+// findVolumes adds the volumes of S3 in a directory, in those directly below it, and in those of its cut and aside.
 func (r *repair) findVolumes(dir string) error {
 	names, err := r.fs.ReadDir(dir)
 	if errors.Is(err, syscall.ENOTDIR) {
@@ -118,7 +121,6 @@ func (r *repair) findVolumes(dir string) error {
 	if err != nil {
 		return err
 	}
-	before := len(r.volumes)
 	for _, name := range append(names, ".") {
 		found, err := offline.Find(r.fs, filepath.Join(dir, name))
 		if err != nil && !errors.Is(err, syscall.ENOTDIR) {
@@ -126,8 +128,13 @@ func (r *repair) findVolumes(dir string) error {
 		}
 		r.volumes = append(r.volumes, slices.DeleteFunc(found, func(f offline.Found) bool { return !volume.IsReserved(f.Collection) })...)
 	}
-	if len(r.volumes) == before {
-		return fmt.Errorf("%s has no volume of S3; name the directory cut or aside of a disk", dir)
+	for _, name := range []string{"cut", "aside"} {
+		if !slices.Contains(names, name) {
+			continue
+		}
+		if err := r.findVolumes(filepath.Join(dir, name)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -144,12 +151,10 @@ func (r *repair) close() {
 func (r *repair) repairAll(cmd *cobra.Command, missing []collector.Missing, result *repairResult) error {
 	ctx := cmd.Context()
 	contents, err := r.findContents(ctx, missing)
-	if err == nil {
-		err = r.openVolumes(ctx)
-	}
 	if err != nil {
 		return err
 	}
+	r.openVolumes(cmd)
 	progress := command.NewProgress(cmd.ErrOrStderr(), "repairing", int64(len(contents)), false)
 	defer progress.Done()
 	for _, id := range contents {
@@ -200,7 +205,8 @@ func (r *repair) findContents(ctx context.Context, missing []collector.Missing) 
 	return slices.Compact(contents), nil
 }
 
-func (r *repair) openVolumes(ctx context.Context) error {
+// openVolumes opens the volumes that may have missing blobs. One that cannot be read does not hold up the others.
+func (r *repair) openVolumes(cmd *cobra.Command) {
 	for _, f := range r.volumes {
 		keys := map[volume.Key]bool{}
 		for id := range r.missing {
@@ -211,13 +217,13 @@ func (r *repair) openVolumes(ctx context.Context) error {
 		if len(keys) == 0 {
 			continue
 		}
-		p, err := offline.OpenPicked(ctx, r.fs, f, keys)
+		p, err := offline.OpenPicked(cmd.Context(), r.fs, f, keys)
 		if err != nil {
-			return fmt.Errorf("read %s: %w", f.Path(), err)
+			command.Lines(cmd.ErrOrStderr()).Linef("%s is left out, since it cannot be read: %v", f.Path(), err)
+			continue
 		}
 		r.picked[f.ID] = append(r.picked[f.ID], p)
 	}
-	return nil
 }
 
 // repairOne sends all bytes of a content to a master. It first looks for the missing ones, so that nothing is stored in vain.
