@@ -1,7 +1,7 @@
 ---
 namespace: weedd
 name: cluster
-version: 1.10.0
+version: 1.11.0
 readme: README.md
 authors:
   - weedd maintainers

@@ -33,6 +33,8 @@ type HostDisks struct {
 	Converting NodeID `json:"converting,omitempty"`
 	// AcceptsOneCopy says that master.require_two_copies is off. Only a master on that host sets it.
 	AcceptsOneCopy bool `json:"accepts_one_copy,omitempty"`
+	// Ignored has a sentence for each setting of the host that has no effect.
+	Ignored []string `json:"ignored_settings,omitempty"`
 	// Former lists what is on the mounted disks that were replaced or removed. A leader's view lists only what the store's disks lack.
 	Former []FormerCopy `json:"former_copies,omitempty"`
 }
@@ -110,6 +112,9 @@ func (d HostDisk) IsFaulty() bool {
 func (d HostDisk) IsUnexamined() bool {
 	return !d.IsMember() && (d.State == DiskFailing || d.State == DiskHanging)
 }
+
+// VolumesDir returns the directory in which the disk has its volumes.
+func (d HostDisk) VolumesDir() string { return d.Path + "/weedd-node/volumes" }
 
 // Fault describes a faulty disk.
 func (d HostDisk) Fault() string { return fmt.Sprintf("disk %s is %s: %s", d.Path, d.State, d.Why) }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -44,7 +45,15 @@ func (v View) FindDisk(id NodeID) (HostDisk, bool) {
 // nameOf returns what people call a node that FindDisk has found on d. The bare path is only for the disk that is there now.
 func (d HostDisk) nameOf(id NodeID) string {
 	if id != d.Node {
-		return d.Path + "'s predecessor"
+		return fmt.Sprintf("%s (once at %s)", id, d.Path)
+	}
+	return d.Path
+}
+
+// ArgumentFor returns what names a node in a command, if FindDisk has found it on d.
+func (d HostDisk) ArgumentFor(id NodeID) string {
+	if id != d.Node {
+		return string(id)
 	}
 	return d.Path
 }
@@ -83,13 +92,13 @@ func (v View) DiskWording() *strings.Replacer {
 	for _, n := range v.Nodes {
 		if d, ok := v.FindDisk(n.ID); ok && n.URL != "" {
 			name := d.nameOf(n.ID)
-			pairs = append(pairs, "start volume server "+name, "bring back disk "+name, "volume server "+name, "disk "+name, n.URL, name)
+			pairs = append(pairs, "start volume server "+name, "bring back disk "+name, "volume server "+name, "disk "+name, n.URL, d.ArgumentFor(n.ID))
 		}
 	}
 	for _, m := range v.Masters {
 		if d, ok := v.FindDisk(m.ID); ok && m.Address != "" {
 			pairs = append(pairs, "stop "+m.Address+", and run weedd recover", "stop weedd, and run weedd recover --disk "+volume.ShellQuote(d.Path),
-				"master "+m.Address, "the master on "+d.nameOf(m.ID), m.Address, d.nameOf(m.ID))
+				"master "+m.Address, "the master on "+d.nameOf(m.ID), m.Address, d.ArgumentFor(m.ID))
 		}
 	}
 	if v.IsOnlyDisks() {
@@ -110,6 +119,7 @@ var adviceForDisks = []string{
 	"to volume.disks, restart weedd there, and", "with weedd disk add, and",
 	"give each host a rack of its own (rack in the configuration), and use weedd replication to put copies into different racks, as with 010", "add a disk with weedd disk add",
 	", or add a directory on that host", "",
+	" raise a disk's max,", "",
 	"stop weedd on their hosts,", "unmount their disks with umount -l,",
 	"start weedd on them again", "mount them again",
 	"stop weedd on the nodes that have a copy,", "unmount the disks that have a copy with umount -l,",

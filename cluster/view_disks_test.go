@@ -38,6 +38,7 @@ func TestDiskWording(t *testing.T) {
 	for text, want := range map[string]string{
 		"master [::1]:9402 is behind":                          "the master on /mnt/a b is behind",
 		"stop [::1]:9402, and run weedd recover --names there": "stop weedd, and run weedd recover --disk '/mnt/a b' --names there",
+		"or free space, raise a disk's max, or undo a drain":   "or free space, or undo a drain",
 		"free space, or add a disk or a volume server":         "free space, or add a disk with weedd disk add",
 	} {
 		if got := v.DiskWording().Replace(text); got != want {

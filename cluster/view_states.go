@@ -223,6 +223,8 @@ func (v View) Names() Names {
 	for _, n := range v.Nodes {
 		switch {
 		case n.URL == "":
+		case strings.HasPrefix(n.URL, string(n.ID)+" "): // the name of a former disk has its id already
+			names[n.ID] = n.URL
 		case at[n.URL] > 1 || n.ReplacedBy != "":
 			names[n.ID] = fmt.Sprintf("%s (id %s)", n.URL, n.ID)
 		default:

@@ -69,6 +69,7 @@ class HostDisks(Case):
         self.assertTrue(run.ok, run.output)
         self.assertIn("disks = " + json.dumps(self.DISKS["weedd_host_disks"]), lines(run, CONFIGURE))
         self.assertNotIn("[gossip]", lines(run, CONFIGURE))
+        self.assertNotIn('name = "a"', lines(run, CONFIGURE))
         self.assertEqual(lines(run, "Write the drop-in for disks and keys")[-2:], ["[Service]", "ReadWritePaths=-/mnt/disk3"])
         self.assertIn("udp dport 9400-9531 drop", lines(run, "Write the firewall rules"))
 

@@ -36,10 +36,10 @@ func (a *adviser) coveringDrain(node volume.NodeID, dir string) (cluster.ViewDra
 	return cluster.ViewDrain{}, false
 }
 
-// address names a volume server in a command: by its mount point, or by its address, unless that may mean another one.
+// address names a volume server in a command: by its mount point or its address, unless that may mean another one.
 func (a *adviser) address(id volume.NodeID) string {
-	if d, ok := a.view.FindDisk(id); ok && d.Node == id {
-		return d.Path
+	if d, ok := a.view.FindDisk(id); ok {
+		return d.ArgumentFor(id)
 	}
 	url := a.url(id)
 	shared := slices.ContainsFunc(a.view.Nodes, func(n cluster.ViewNode) bool { return n.ID != id && n.URL == url && n.ReplacedBy == "" })
@@ -49,11 +49,12 @@ func (a *adviser) address(id volume.NodeID) string {
 	return url
 }
 
-// masterArgument names a master in a command: by its address, or by its id if the address is unknown or
-// another master has it too.
+// masterArgument names a master in a command: by its address, or by its id if the address is unknown, if
+// another master has it too, or if the status shows a mount point in its place.
 func (a *adviser) masterArgument(m cluster.ViewMaster) string {
 	shared := slices.ContainsFunc(a.view.Masters, func(o cluster.ViewMaster) bool { return o.ID != m.ID && o.Address == m.Address })
-	if m.ID != "" && (shared || m.Address == "") {
+	_, isOnDisk := a.view.FindDisk(m.ID)
+	if m.ID != "" && (shared || m.Address == "" || isOnDisk) {
 		return string(m.ID)
 	}
 	return m.Address
@@ -72,7 +73,11 @@ func (a *adviser) url(id volume.NodeID) string {
 // name is that of its node.
 func (a *adviser) diskProblem(node volume.NodeID, name string, d volume.DiskReport) cluster.ViewProblem {
 	drain, draining := a.coveringDrain(node, d.Dir)
+	disk, isOnDisk := a.view.FindDisk(node)
 	switch {
+	case draining && drain.Work.Copies == 0 && isOnDisk:
+		return withFirstStep(infoProblem(diskDrained, "volume server %s: %s; it is drained", name, d.Trouble()),
+			"take it out of the store with weedd disk remove %s", volume.ShellQuote(disk.Path))
 	case draining && drain.Work.Copies == 0:
 		return withFirstStep(infoProblem(diskDrained, "volume server %s: %s; it is drained", name, d.Trouble()),
 			"replace the disk and undo the drain, or remove it from volume.disks and restart weedd")

@@ -21,6 +21,7 @@ const (
 	diskRanApart    problemType = "disk-ran-apart"
 	disksShared     problemType = "disks-shared"
 	disksConverting problemType = "disks-converting"
+	settingIgnored  problemType = "setting-ignored"
 )
 
 // endWithDisk lists the problems that a faulty disk causes, and that end when it is replaced.
@@ -32,10 +33,14 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	if v.Disks == nil {
 		return others
 	}
+	adviseOnMountedDisks(v, others)
 	problems := a.adviseOnFormerDisks(others)
 	if v.Disks.Converting != "" {
 		p := warnProblem(disksConverting, "the store is not converted to the key disks yet, so a dead disk can still lose data")
 		problems = append(problems, withCommand(withFirstStep(p, "unless the conversion is running, begin or continue it"), remoteDiskHost(v), "weedd disk convert"))
+	}
+	for _, note := range v.Disks.Ignored {
+		problems = append(problems, infoProblem(settingIgnored, "%s", note))
 	}
 	if lacksTwoDisksWithRoom(v) {
 		others = slices.DeleteFunc(others, func(p cluster.ViewProblem) bool { return problemType(p.Type) == uploadsRefused })
@@ -215,7 +220,7 @@ func isOldClone(v *cluster.View, path string) bool {
 }
 
 func howToExport(d cluster.HostDisk) string {
-	return fmt.Sprintf("weedd volume export reads them from %s/weedd-node/volumes", d.Path)
+	return "weedd volume export reads them from " + volume.ShellQuote(d.VolumesDir())
 }
 
 // diskHost returns the host that has v.Disks; "" if there is none.

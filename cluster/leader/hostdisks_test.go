@@ -173,6 +173,11 @@ var diskCases = []problemCase{
 		l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].Shares = "/mnt/a" })
 		return l, func() { l.changeDisks(func(h *cluster.HostDisks) { h.Disks[1].Shares = "" }) }
 	}},
+	{is: "setting-ignored", says: "volume.disks has no effect", cause: func(t *testing.T) (*lab, func()) {
+		l := onDisks(t, 1, "a", "b", "c")
+		l.changeDisks(func(h *cluster.HostDisks) { h.Ignored = []string{"volume.disks has no effect"} })
+		return l, func() { l.changeDisks(func(h *cluster.HostDisks) { h.Ignored = nil }) }
+	}},
 	{is: "disks-converting", command: "weedd disk convert", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.changeDisks(func(h *cluster.HostDisks) { h.Converting = "a" })

@@ -16,6 +16,8 @@ const (
 	metadataDamaged problemType = "names-damaged"
 )
 
+const acceptLossCommand = "weedd s3 check --accept-loss"
+
 // surelyUnreadable is what the status says of objects that lack blobs, unless data is out of reach.
 const surelyUnreadable = "cannot be read"
 
@@ -37,7 +39,7 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 		p.First = "a copy that was set aside may have their bytes, so keep it, and see what this status says of it; weedd s3 salvage --from takes them from its directory" + cluster.Then + p.First
 	}
 	p.First = strings.Join(append(cutTailSteps(v), p.First), cluster.Then)
-	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", "weedd s3 check --accept-loss")}
+	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", acceptLossCommand)}
 }
 
 // cutTailSteps says how to repair objects from the records of S3 that were cut off, with one command for each host.

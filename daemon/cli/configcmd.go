@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -73,8 +76,8 @@ error is reported alone.
 
 Some findings are only warnings: a token signing key that can be guessed or that an editor
 has changed, an audit log that cannot be written, ports for file ids that anybody can use
-although S3 is on, and a port that another process uses. Used ports are not reported while
-this node is running.
+although S3 is on, a key that has no effect because disks is set or is not, and a port that
+another process uses. Used ports are not reported while this node is running.
 
 Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 		Example: `  weedd config check
@@ -120,10 +123,25 @@ func isRunning(ctx context.Context, cfg config.Config) bool {
 func configNotes(cfg config.Config) ([]string, error) {
 	notes, err := daemon.CheckSecrets(cfg)
 	notes = append(notes, cfg.AccessNotes()...)
+	notes = append(notes, ignoredNotes(cfg)...)
 	if err := doctor.CheckAuditLog(cfg); err != nil {
 		notes = append(notes, err.Error())
 	}
 	return notes, err
+}
+
+// ignoredNotes names the settings without effect. Only the disks tell whether the old node of a conversion still needs some.
+func ignoredNotes(cfg config.Config) []string {
+	notes := cfg.IgnoredNotes()
+	if !cfg.HasDisks() {
+		return notes
+	}
+	if _, err := config.StatInTime(os.Stat, filepath.Join(cfg.Data, datadir.NodeFile)); !errors.Is(err, fs.ErrNotExist) {
+		for i := range notes {
+			notes[i] = "unless a conversion has yet to finish, " + notes[i]
+		}
+	}
+	return notes
 }
 
 func newConfigShow() *cobra.Command {

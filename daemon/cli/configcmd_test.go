@@ -53,3 +53,22 @@ func TestConfigCheckWarnsOfAnAuditLogThatCannotBeWritten(t *testing.T) {
 		t.Errorf("another user gets %q", stderr)
 	}
 }
+
+func TestConfigCheckSendsAHostWithDisksToDiskAdd(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	path := filepath.Join(dir, "weedd.toml")
+	text := fmt.Sprintf("data = %q\ndisks = [\"/d{1...3}\"]\naddress = \"127.0.0.1\"\nroles = [\"master\", \"volume\"]\n[master]\n[[volume.disks]]\npath = \"/new\"\n[volume]\n", dir)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, stderr := weedd("config", "check", path); code != 0 || !strings.Contains(stderr, "weedd disk add") || strings.Contains(stderr, "conversion") {
+		t.Errorf("exit code %d\n%s", code, stderr)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "node-id"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, stderr := weedd("config", "check", path); !strings.Contains(stderr, "unless a conversion has yet to finish, volume.disks") {
+		t.Errorf("beside an old node:\n%s", stderr)
+	}
+}

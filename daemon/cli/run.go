@@ -178,6 +178,11 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 			p.log.Warn("this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory", "data", cfg.Data)
 		}
 	}
+	if !cfg.HasDisks() { // otherwise the supervisor does, which knows of a conversion
+		for _, note := range cfg.IgnoredNotes() {
+			p.log.Warn("a setting is ignored", "why", note)
+		}
+	}
 	if besideMinIO != "" {
 		p.log.Warn(besideMinIO)
 	}

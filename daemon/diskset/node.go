@@ -47,6 +47,21 @@ func (r *Roster) NodeConfig(host config.Config, m Member) config.Config {
 	return cfg
 }
 
+// IgnoredNotes has a sentence for each setting of the host that has no effect on this store.
+func (r *Roster) IgnoredNotes(host config.Config) []string {
+	if isConverting := r.OldNode != ""; isConverting { // the old node still needs its settings
+		return nil
+	}
+	notes := host.IgnoredNotes()
+	switch {
+	case host.DisksSurvive == 2 && !r.SurvivesTwo:
+		notes = append(notes, "disks_survive has no effect after the first start: to survive any two disks, run weedd disk survive 2")
+	case host.DisksSurvive == 1 && r.SurvivesTwo:
+		notes = append(notes, "disks_survive has no effect after the first start: the store is set up to survive any two disks")
+	}
+	return notes
+}
+
 // publicURL returns the address that clients are given for files: the host's, on whichever disk a file is.
 func publicURL(host config.Config) string {
 	public := cmp.Or(host.Volume.Public, host.Volume.HTTP)

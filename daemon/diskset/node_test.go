@@ -1,7 +1,10 @@
 package diskset
 
 import (
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"weedd/cluster"
 	"weedd/daemon/config"
@@ -25,6 +28,40 @@ func TestAStoreKeepsTheDefaultForPagesThatItHasBegunWith(t *testing.T) {
 		host.S3.MinIOCORS = !begunWith
 		if got := (&Roster{MinIOCORS: begunWith}).NodeConfig(host, Member{}).S3.MinIOCORS; got != begunWith {
 			t.Errorf("got %t, want %t", got, begunWith)
+		}
+	}
+}
+
+func TestEachKeyThatANodeDoesNotTakeFromItsHostIsNamed(t *testing.T) {
+	t.Parallel()
+	host := config.Default()
+	host.Disks, host.Data, host.Name, host.Volume.Disks = []string{"/d*"}, "/ssd", "nas", []config.Disk{{Path: "/new"}}
+	host.Internal.Port, host.Gossip.Port, host.Master.Expect, host.Master.AloneAfter = 7001, 7002, 7, time.Second
+	r := new(Roster)
+	notes := r.IgnoredNotes(host)
+	heeded := []string{"disks", "roles", "master.http", "master.grpc", "volume.http", "volume.grpc", "volume.public_url", "gossip.join"} // or refused
+	live, restart := config.Diff(host, r.NodeConfig(host, Member{Path: "/d1", Master: true}))
+	for _, key := range append(live, restart...) {
+		isNamed := slices.ContainsFunc(notes, func(note string) bool { return strings.HasPrefix(note, key+" has no effect") })
+		if !isNamed && !slices.Contains(heeded, key) {
+			t.Errorf("%s is ignored without a word", key)
+		}
+	}
+	if notes := (&Roster{OldNode: "old"}).IgnoredNotes(host); len(notes) > 0 {
+		t.Errorf("during a conversion, the notes are %q", notes)
+	}
+}
+
+func TestDisksSurviveIsNamedIfTheStoreDiffers(t *testing.T) {
+	t.Parallel()
+	host := config.Default()
+	host.Disks, host.Volume.Disks = []string{"/d*"}, []config.Disk{host.DefaultDisk()}
+	for _, survivesTwo := range []bool{false, true} {
+		for asked, differs := range []bool{false, survivesTwo, !survivesTwo} {
+			host.DisksSurvive = asked
+			if notes := (&Roster{SurvivesTwo: survivesTwo}).IgnoredNotes(host); (len(notes) > 0) != differs {
+				t.Errorf("disks_survive = %d, and the store survives two: %v; the notes are %q", asked, survivesTwo, notes)
+			}
 		}
 	}
 }

@@ -74,6 +74,7 @@ func Run(ctx context.Context, cfg config.Config, o Options) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
+	s.logIgnoredSettings()
 	notify(sd.SdNotifyReady)
 	go func() {
 		if s.await(ctx, s.isReady) == nil && o.Ready != nil {
@@ -91,6 +92,14 @@ func Run(ctx context.Context, cfg config.Config, o Options) error {
 			s.findPaths()
 			notify(sd.SdNotifyReady)
 		}
+	}
+}
+
+func (s *supervisor) logIgnoredSettings() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, note := range s.host.Ignored {
+		s.log.Warn("a setting is ignored", "why", note)
 	}
 }
 
@@ -248,6 +257,7 @@ func (s *supervisor) judge() {
 		s.announce(disks)
 	}
 	s.roster, s.host = roster, cluster.HostDisks{Set: roster.Set, Trial: s.cfg.DisksTrial, Disks: disks, SurvivesTwo: roster.SurvivesTwo, Converting: roster.OldNode}
+	s.host.Ignored = roster.IgnoredNotes(s.cfg)
 	for _, w := range s.workers {
 		if roster.IsFormer(w.sight()) {
 			s.host.Former = append(s.host.Former, w.report.Former...)

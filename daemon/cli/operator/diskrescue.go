@@ -82,9 +82,7 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesAny bool) e
 		copies = copiesToTake(v.Disks.Former, path)
 	}
 	if len(copies) == 0 {
-		return fmt.Errorf("%s is not known to have data that the store can take back, or an earlier rescue has taken it all; weedd status names each disk that is still needed. "+
-			"If it names another disk with the same data, unmount that one first. "+
-			"A volume that was forgotten, or goes on from an outdated copy, is not taken back, but weedd volume export reads its files", path)
+		return nothingToRescue(path)
 	}
 	isDamaged, err := findDamaged(cmd, copies, a.Former)
 	if err != nil {
@@ -126,6 +124,14 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesAny bool) e
 		return failures
 	}
 	return o.printDisks(cmd, a, fmt.Sprintf("the store has %s back; keep %s until weedd status says that you may unmount it", volume.Count(len(taken), "volume"), path))
+}
+
+// nothingToRescue says what else gets data from a disk of which the store needs no whole copy.
+func nothingToRescue(path string) error {
+	dir := volume.ShellQuote(cluster.HostDisk{Path: path}.VolumesDir())
+	return fmt.Errorf("%s is not known to have data that a rescue can take back, since that takes only whole volumes and shards which the store lacks. "+
+		"If objects of S3 are lost, it may still have their bytes: run weedd s3 salvage --from %s. Files by id are read from there with weedd volume export. "+
+		"weedd status names each disk that still needs a rescue; if it names another with the same data, unmount that one first", path, dir)
 }
 
 // awaitReports returns a view in which the leader can name the needed copies. An interrupted rescue may have just restarted a disk.
@@ -195,7 +201,7 @@ func findDamaged(cmd *cobra.Command, copies, mounted []cluster.FormerCopy) (map[
 			continue
 		}
 		found[c] = true
-		lines.Linef("the copy of volume %d is damaged; weedd volume check %s has the details", c.Volume, volume.ShellQuote(diskset.NodeDir(c.Path)+"/volumes"))
+		lines.Linef("the copy of volume %d is damaged; weedd volume check %s has the details", c.Volume, volume.ShellQuote(cluster.HostDisk{Path: c.Path}.VolumesDir()))
 		for _, other := range mounted {
 			if other.Volume == c.Volume && other.Path != c.Path {
 				lines.Linef("%s has volume %d too; to try that, unmount %s once this command has ended, and see the status again", other.Path, c.Volume, c.Path)

@@ -59,7 +59,7 @@ func TestOnlyOneRescueRunsAtATime(t *testing.T) {
 		return diskset.Answer{HostDisks: cluster.HostDisks{Set: m.Addr, Disks: []cluster.HostDisk{{Path: "/old", State: cluster.DiskReplaced}}}}
 	})
 	want("is not known to have data")
-	want("is not known to have data")
+	want("weedd s3 salvage --from /old/weedd-node/volumes")
 }
 
 func TestARescueDoesNotDismissADiskThatItHasNotRead(t *testing.T) {

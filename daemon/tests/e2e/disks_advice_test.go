@@ -48,6 +48,8 @@ var adviceStories = map[string]func(*patient){
 	"all masters are lost":                      allMastersLost,
 	"a replaced disk has the only copy":         onlyCopyReturns,
 	"a removed disk has an outdated copy":       outdatedCopyReturns,
+	"a replaced disk has a lost object":         lostObjectReturns,
+	"a disk is added to volume.disks":           ignoredDiskIsNamed,
 	"a replaced disk has missing shards":        shardsReturn,
 	"strangers, faults and an old clone":        strangersAndClones,
 	"the original of a clone has the only copy": originalReturns,
@@ -726,6 +728,36 @@ func onlyCopyReturns(p *patient) {
 	}
 	p.isNotTold("weedd disk rescue")
 	p.refuses("is not known to have data", "disk", "rescue", p.disk(9), "--master", p.master())
+}
+
+func lostObjectReturns(p *patient) {
+	p.begin(5, true)
+	p.logs.Expect(warnings.Damaged...)
+	id, holders := p.holders()
+	p.stop()
+	shelf := p.unplug(holders[0])
+	p.damage(holders[1], "volumes/*_"+id.String()+".dat", 100)
+	p.start()
+	awaitReady(p.t, p.node)
+	p.undoDrains()
+	p.run(p.told(holders[0], "weedd disk replace").Command)
+	p.told("weedd s3 check --accept-loss")
+
+	p.plug(shelf, p.disk(9))
+	salvage := p.told(p.disk(9), "weedd s3 salvage --from").Command
+	p.isNotTold("accept")
+	p.refuses(salvage, "disk", "rescue", p.disk(9), "--master", p.master())
+	p.run(salvage)
+	p.isWell()
+}
+
+func ignoredDiskIsNamed(p *patient) {
+	p.begin(3, false)
+	p.logs.Expect("a setting is ignored")
+	p.stop()
+	p.edit("[s3]", fmt.Sprintf("[[volume.disks]]\npath = %q\n[s3]", p.t.TempDir()))
+	p.startWhole()
+	p.told("volume.disks has no effect", "weedd disk add")
 }
 
 // The nodes end in any order, so the story takes several stops.

@@ -66,7 +66,7 @@ func converting(t *testing.T, binary string) {
 	t.Parallel()
 	released := buildRelease(t, releaseNumbered("0.4.0").Name, binary)
 	h := newDiskHost(t, released, 3)
-	h.logs.Expect("until `weedd disk convert` has finished", "raft: ")
+	h.logs.Expect("until `weedd disk convert` has finished", "a setting is ignored", "raft: ")
 	h.env = append(h.env, "WEEDD_S3_ENCRYPTION_KEY="+tempFile(t, fmt.Sprintf("%x\n", randomBytes(32))))
 	newKeys := fmt.Sprintf("disks = [%q]\ndisks_trial = true\n", h.data+"/disk*")
 	oldData := fmt.Sprintf("data = %q\n", filepath.Join(h.data, "state"))
