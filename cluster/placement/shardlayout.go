@@ -1,0 +1,278 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"math/bits"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/erasure"
+)
+
+// shardLayout is the distribution of shards over nodes.
+type shardLayout struct {
+	data, parity int
+	nodes        []*candidate
+	parts        []uint32 // by node
+}
+
+// chooseShardLayout chooses how many shards a volume gets and on which nodes, or says why there is no layout.
+// It takes the first scheme that saves space and that placeShards can place.
+func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayout, why string) {
+	e, size := vol.Entry, vol.reportFrom(vol.Entry.Primary).Committed
+	for _, scheme := range code.shardSchemes() {
+		if !scheme.savesSpace(e, size) {
+			continue
+		}
+		why = p.placeShards(&scheme, e, scheme.shardLength(size))
+		if why == "" {
+			return scheme, ""
+		}
+	}
+	return shardLayout{}, why
+}
+
+func (c CodeSettings) shardSchemes() []shardLayout {
+	if c.Narrows {
+		return []shardLayout{{data: 6, parity: 2}, {data: 4, parity: 2}, {data: 3, parity: 2}}
+	}
+	if c.Data > 0 {
+		return []shardLayout{{data: c.Data, parity: c.Parity}}
+	}
+	return []shardLayout{{data: 10, parity: 4}, {data: 4, parity: 2}}
+}
+
+func (l shardLayout) shardLength(size int64) int64 {
+	return erasure.Layout{Data: l.data, Parity: l.parity, Size: size}.Length()
+}
+
+func (l shardLayout) savesSpace(e *volume.Entry, size int64) bool {
+	return l.shardLength(size)*int64(l.data+l.parity) < size*int64(e.Spec.Placement.Copies())
+}
+
+// placeShards chooses the nodes for the shards of volume e, and fills in l.nodes and l.parts, or returns why it cannot.
+// The shards must fit, and survive the loss of as many hosts, racks and data centers as copies would. It begins with
+// the holders in sync and adds one node at a time, from the least used rack. It aims to survive the loss of one extra
+// host, because shards are on more hosts than copies, so two fail together more often. If the nodes or the shards run
+// out before that, it takes the first layout that was good enough.
+func (p *planner) placeShards(l *shardLayout, e *volume.Entry, shardLength int64) (why string) {
+	for _, h := range e.InSync {
+		l.nodes = append(l.nodes, p.byID[h.Node])
+	}
+	var others []*candidate
+	for _, s := range p.all {
+		if !slices.Contains(l.nodes, s) && p.mayHoldShards(s, e) && s.joining < p.settings.RepairCopies {
+			others = append(others, s)
+		}
+	}
+	const noExtraHost, oneExtraHost = 0, 1
+	var best *shardLayout
+	for {
+		l.distribute(e.Spec.Placement)
+		survivesExtra := l.survivesLosses(e.Spec.Placement, oneExtraHost)
+		tooFull := slices.IndexFunc(l.nodes, func(s *candidate) bool {
+			return !s.hasFreeBytes(p.diskTypeOf(s, e), int64(l.maxShardsPerNode())*shardLength)
+		})
+		switch {
+		case !l.survivesLosses(e.Spec.Placement, noExtraHost):
+			why = l.whyTooFewNodes(e.Spec.Placement, p)
+		case tooFull >= 0:
+			why = fmt.Sprintf("node %s has too little free space for %d shards of %d bytes", l.nodes[tooFull].ID, l.maxShardsPerNode(), shardLength)
+		case best == nil || survivesExtra:
+			best = &shardLayout{data: l.data, parity: l.parity, nodes: slices.Clone(l.nodes), parts: l.parts}
+		}
+		cannotGrow := len(others) == 0 || len(l.nodes) == l.data+l.parity
+		if cannotGrow || best != nil && survivesExtra {
+			break
+		}
+		next := slices.MinFunc(others, func(a, b *candidate) int {
+			return cmp.Or(cmp.Compare(l.nodesInRack(a), l.nodesInRack(b)), cmp.Compare(a.copies, b.copies), breakTie(e.Volume, a.ID, b.ID))
+		})
+		l.nodes = append(l.nodes, next)
+		others = slices.DeleteFunc(others, func(s *candidate) bool { return s == next })
+	}
+	if best == nil {
+		return why
+	}
+	*l = *best
+	return ""
+}
+
+// mayHoldShards reports whether a new copy with shards of e may be on s. Shards stay where copies
+// would be: in the rack, in the data center, or anywhere, as the placement has it.
+func (p *planner) mayHoldShards(s *candidate, e *volume.Entry) bool {
+	return s.hasFreeSlot(p.diskTypeOf(s, e)) && p.suitsShards(s, e)
+}
+
+// suitsShards is mayHoldShards, whatever the state of the node's disks.
+func (p *planner) suitsShards(s *candidate, e *volume.Entry) bool {
+	if !s.SupportsShards || !s.mayHold(e.Spec) {
+		return false
+	}
+	if slices.Contains(s.Blocked, e.Volume) || p.blockedByForeign(s.ID, e) {
+		return false
+	}
+	otherDCs, otherRacks, _ := e.Spec.Placement.Digits()
+	switch primary := p.byID[e.Primary]; {
+	case otherDCs > 0:
+		return true
+	case primary == nil || s.DataCenter != primary.DataCenter:
+		return false
+	default:
+		return otherRacks > 0 || s.Rack == primary.Rack
+	}
+}
+
+func (s *candidate) hasFreeBytes(disk volume.DiskType, size int64) bool {
+	return slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool {
+		return d.Disk == disk && d.Fenced == "" && !d.Missing && (d.AllB == 0 || d.FreeB > uint64(size))
+	})
+}
+
+func (l *shardLayout) nodesInRack(s *candidate) (n int) {
+	for _, o := range l.nodes {
+		if o.zone() == s.zone() {
+			n++
+		}
+	}
+	return n
+}
+
+// distribute gives each shard to the node with the fewest shards. If data centers or racks may be
+// lost, it chooses those with the fewest shards first.
+func (l *shardLayout) distribute(p volume.Placement) {
+	otherDCs, otherRacks, _ := p.Digits()
+	l.parts = make([]uint32, len(l.nodes))
+	dcs, racks := map[string]int{}, map[zone]int{}
+	for shard := range l.data + l.parity {
+		best, least := 0, [3]int{math.MaxInt}
+		for i, s := range l.nodes {
+			load := [3]int{0, 0, bits.OnesCount32(l.parts[i])} // shards in its data center, in its rack, on the node
+			if otherDCs > 0 {
+				load[0] = dcs[s.DataCenter]
+			}
+			if otherDCs+otherRacks > 0 {
+				load[1] = racks[s.zone()]
+			}
+			if slices.Compare(load[:], least[:]) < 0 {
+				best, least = i, load
+			}
+		}
+		l.parts[best] |= 1 << shard
+		dcs[l.nodes[best].DataCenter]++
+		racks[l.nodes[best].zone()]++
+	}
+}
+
+func (l *shardLayout) maxShardsPerNode() (n int) {
+	for _, part := range l.parts {
+		n = max(n, bits.OnesCount32(part))
+	}
+	return n
+}
+
+// survivesLosses reports whether the shards survive the loss of as many data centers, racks and
+// hosts as copies of placement p would, plus extraHosts hosts. Enough hosts must be
+// left then for deletions to go on.
+func (l *shardLayout) survivesLosses(p volume.Placement, extraHosts int) bool {
+	otherDCs, otherRacks, otherNodes := p.Digits()
+	dcs, racks, hosts := map[string]int{}, map[zone]int{}, map[volume.NodeID]int{}
+	for i, s := range l.nodes {
+		n := bits.OnesCount32(l.parts[i])
+		if n == 0 {
+			continue
+		}
+		dcs[s.DataCenter] += n
+		racks[s.zone()] += n
+		hosts[s.ID] += n
+	}
+	lostHosts := otherDCs + otherRacks + otherNodes
+	deletionsGoOn := len(hosts)-lostHosts > lostHosts // rule R20
+	return deletionsGoOn && worstCaseLoss(dcs, otherDCs) <= l.parity && worstCaseLoss(racks, otherDCs+otherRacks) <= l.parity &&
+		worstCaseLoss(hosts, lostHosts+extraHosts) <= l.parity
+}
+
+// resolveDuplicates assigns each shard that several nodes have to only one of them, so that the layout
+// survives the losses that placement p requires. It reports whether it found such an assignment, which it
+// leaves in l.parts. It searches by backtracking, nodes with the fewest shards first, and gives up after 200
+// assignments.
+func (l *shardLayout) resolveDuplicates(p volume.Placement) bool {
+	tries := 200
+	var resolveFrom func(shard int) bool
+	resolveFrom = func(shard int) bool {
+		if shard == l.data+l.parity {
+			tries--
+			return l.survivesLosses(p, 0)
+		}
+		bit, before := uint32(1)<<shard, slices.Clone(l.parts)
+		var owners []int
+		for i, part := range l.parts {
+			if part&bit != 0 {
+				owners = append(owners, i)
+			}
+		}
+		if len(owners) < 2 {
+			return resolveFrom(shard + 1)
+		}
+		slices.SortStableFunc(owners, func(a, b int) int { return cmp.Compare(bits.OnesCount32(before[a]), bits.OnesCount32(before[b])) })
+		for _, owner := range owners {
+			for _, i := range owners {
+				if i != owner {
+					l.parts[i] &^= bit
+				}
+			}
+			if resolveFrom(shard+1) || tries <= 0 {
+				return tries > 0
+			}
+			copy(l.parts, before)
+		}
+		return false
+	}
+	return resolveFrom(0)
+}
+
+// worstCaseLoss returns how many shards are lost with the n places that have the most.
+func worstCaseLoss[K comparable](shards map[K]int, n int) (lost int) {
+	all := slices.SortedFunc(maps.Values(shards), func(a, b int) int { return b - a })
+	for _, k := range all[:min(n, len(all))] {
+		lost += k
+	}
+	return lost
+}
+
+// nodesNeeded returns on how many nodes the shards survive the losses that placement p requires. If it is more than
+// there are shards, no number will do.
+func (l shardLayout) nodesNeeded(p volume.Placement) int {
+	all, lost := l.data+l.parity, p.Copies()-1
+	need := 2*lost + 1 // a majority must be left, for deletions to go on (rule R20)
+	// With the shards spread evenly over n nodes, this many are on the fullest nodes that may be lost.
+	lostShards := func(n int) int { return lost*(all/n) + min(lost, all%n) }
+	for need <= all && lostShards(need) > l.parity {
+		need++
+	}
+	return need
+}
+
+// whyTooFewNodes explains why the shards of l do not survive the losses that placement p
+// requires: how many nodes they need, and how many are eligible.
+func (l *shardLayout) whyTooFewNodes(p volume.Placement, pl *planner) string {
+	all, need := l.data+l.parity, l.nodesNeeded(p)
+	if need > all {
+		return fmt.Sprintf("%d+%d shards survive fewer failures than copies with placement %s, on any number of nodes", l.data, l.parity, p)
+	}
+	where := fmt.Sprintf(", spread as placement %s requires", p)
+	if otherDCs, otherRacks, _ := p.Digits(); otherDCs+otherRacks == 0 {
+		where = " in one rack"
+	}
+	why := fmt.Sprintf("%d+%d shards need %d nodes%s; %d %s eligible", l.data, l.parity, need, where, len(l.nodes), volume.Agree(len(l.nodes), "is", "are"))
+	if len(l.nodes) >= need {
+		why = fmt.Sprintf("%d+%d shards would not survive the failures that placement %s survives: the %d eligible nodes are in too few racks or data centers", l.data, l.parity, p, len(l.nodes))
+	}
+	if slices.ContainsFunc(pl.all, func(s *candidate) bool { return s.Alive && !s.SupportsShards }) {
+		why += ", and some nodes run a version that does not support shards"
+	}
+	return why
+}
