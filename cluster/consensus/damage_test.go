@@ -25,13 +25,15 @@ import (
 func memoryOf(t *testing.T) string {
 	t.Helper()
 	peers := newGroup(t, 1, func(o *Options) { o.SnapshotEvery, o.SnapshotThreshold, o.TrailingLogs = 10*time.Millisecond, 5, 200 })
-	for i := range 60 {
-		propose(t, peers, fmt.Sprint("a command of some length, so that there are pages to damage, number ", i))
+	for _, snapshots := range []int{1, 2} { // one snapshot could cover all commands if they came at once
+		for i := range 30 {
+			propose(t, peers, fmt.Sprint("a command of some length, so that there are pages to damage, number ", snapshots, i))
+		}
+		testkit.AwaitTrue(t, "the next snapshot", func() bool {
+			found, _ := filepath.Glob(filepath.Join(peers[0].opt.Dir, "snapshots", "*-*-*[0-9]"))
+			return len(found) >= snapshots
+		})
 	}
-	testkit.AwaitTrue(t, "two snapshots", func() bool {
-		found, _ := filepath.Glob(filepath.Join(peers[0].opt.Dir, "snapshots", "*-*-*[0-9]"))
-		return len(found) == 2
-	})
 	peers[0].stop()
 	peers[0].opt.SnapshotEvery = time.Hour
 	peers[0].start()
