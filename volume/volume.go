@@ -472,6 +472,8 @@ type Orders struct {
 	Replaces []string `json:"replaces,omitempty"`
 	// Unhurried says that no full disk and no repair waits for a compaction. It holds until the next orders.
 	Unhurried bool `json:"unhurried,omitempty"`
+	// Pressed says that uploads need the room which conversions and compactions free, so these do not yield to clients. It holds as long.
+	Pressed bool `json:"pressed,omitempty"`
 	// Freeable has for each directory the bytes that compactions will free when they are needed. It holds as long.
 	Freeable map[string]int64 `json:"freeable,omitempty"`
 }

@@ -255,7 +255,7 @@ func (cd *coder) runStep(ctx context.Context, r *replica.Replica, v *store.Volum
 			return err
 		}
 		cd.addProgress(e.Volume, n)
-		if step == StepEncode && e.JoinsRebuild() { // it takes over shards, and reads Data bytes for each that it writes
+		if step == StepEncode && cd.isUrgent(e) { // it reads Data bytes for each that it writes
 			cd.throttle.WaitToRebuild(ctx, int64(n/e.Coding.Data), int64(n))
 		} else {
 			cd.throttle.Wait(ctx, int64(n))

@@ -22,6 +22,7 @@ type env struct {
 	log        *slog.Logger
 	metrics    *metrics
 	freeable   atomic.Pointer[freeable]
+	pressed    atomic.Bool       // by the last orders
 	throttle   *replica.Throttle // limits repairs, backups and the work on shards together
 	ctx        context.Context   // ends at Close
 	startedAt  time.Time
@@ -37,6 +38,12 @@ type env struct {
 
 // hasFullOrders reports whether a leader has sent full orders since this process started.
 func (ev *env) hasFullOrders() bool { return pace.IsClosed(ev.fullOrders) }
+
+// isUrgent reports whether the shards of e are made at the rate of rebuilds: they bring back lost redundancy, or uploads
+// need the room that they free.
+func (ev *env) isUrgent(e volume.Entry) bool {
+	return e.JoinsRebuild() || ev.pressed.Load() && e.Coding != nil && e.Coding.Stage == volume.CodingBegun
+}
 
 // newSweep returns a sweep that goes round the volumes of this node, a few at a time. A loop examines
 // these besides the volumes that were marked for it, so that a forgotten mark only causes a delay.

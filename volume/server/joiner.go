@@ -274,12 +274,15 @@ func (f *joinSource) Rows(ctx context.Context, p []byte, at int64) (int, error) 
 	return f.holders.ReadRows(ctx, f.e, p, at)
 }
 
+// ReplacesCopies implements store.ShardSource.
+func (f *joinSource) ReplacesCopies() bool { return f.e.Coding.Stage == volume.CodingBegun }
+
 // Throttle implements store.ShardSource. The store calls it for each n bytes, so it is also where the progress
 // is reported and the entry is refreshed.
 func (f *joinSource) Throttle(ctx context.Context, n, fetched int64) error {
 	f.reportProgress(f.j, nil)
 	f.refreshEntry(ctx, f.j)
-	if f.e.JoinsRebuild() {
+	if f.isUrgent(f.e) {
 		f.throttle.WaitToRebuild(ctx, n, fetched)
 	} else {
 		f.throttle.Wait(ctx, fetched)

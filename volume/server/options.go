@@ -65,6 +65,8 @@ type Store interface {
 	Failures() uint64
 	// YieldToReader makes a compaction rest for a client that reads.
 	YieldToReader()
+	// HurryCompactions sets whether compactions rest for no client.
+	HurryCompactions(on bool)
 	// Adopt turns a foreign volume into a copy of ours.
 	Adopt(ctx context.Context, id volume.ID, a foreign.Adoption) (*store.Volume, error)
 }

@@ -41,6 +41,8 @@ func (s *Server) obey(o volume.Orders) {
 	}
 	s.drainer.requestHandOvers(o.Yield)
 	s.unhurried.Store(o.Unhurried)
+	s.pressed.Store(o.Pressed)
+	s.opts.Store.HurryCompactions(o.Pressed)
 	s.freeable.Store(&freeable{o.Freeable, time.Now()})
 	for _, c := range o.Compact {
 		s.volumes.Background(func() { s.compact(c) }) // it may read from the disk

@@ -33,6 +33,9 @@ func (s *Store) YieldToReader() {
 	}
 }
 
+// HurryCompactions sets whether compactions rest for no client, because uploads wait for the room that they free.
+func (s *Store) HurryCompactions(on bool) { s.opts.hurried.Store(on) }
+
 // buildPace makes a compaction leave disk and processor to clients. It rests only while they read or store something
 // on this node, and while they store little: a node compacts one volume at a time for all its disks. Deletions do not
 // count, since they go on while uploads wait for room on another copy's disk.
@@ -74,5 +77,5 @@ func (p *buildPace) mayRest(passed int64) bool {
 		p.clientsAt = time.Now()
 	}
 	hasClients, keepsUp := time.Since(p.clientsAt) < clientsAwayAfter, passed > leadOverClients*(p.byClients-p.burst)
-	return hasClients && keepsUp && !p.dir.Health(nil, nil).Full
+	return hasClients && keepsUp && !p.opts.hurried.Load() && !p.dir.Health(nil, nil).Full
 }

@@ -143,8 +143,8 @@ func (s *Store) dirWithMostSpace(id volume.ID, disk volume.DiskType) (*volumedir
 		if r.Full {
 			score = 0
 		}
-		// Fenced says why nothing new is put there. If it is only full, it will do while MinFree is left.
-		isUsable := r.Fenced == "" || r.Full && r.FreeB >= s.opts.MinFree
+		// Fenced says why nothing new is put there. If it is only full, it will do while it has the room for deletions.
+		isUsable := r.Fenced == "" || r.Full && r.FreeB >= s.opts.MinFree/4
 		isCandidate := r.Disk == disk && isUsable && r.Used < r.Max && !slices.Contains(avoid, r.Dir)
 		if isCandidate && (best < 0 || score > bestScore) {
 			best, bestScore = i, score

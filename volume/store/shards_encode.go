@@ -149,7 +149,7 @@ func (cd *Coder) addShards(ctx context.Context, set *reader.Shards, missing uint
 		}
 	}()
 	need := int64(bits.OnesCount32(missing)) * set.Layout(cd.opts.Small).Length()
-	if err := cd.dir.CheckSpace("the shards", need); err != nil {
+	if err := cd.checkSpaceForShards(need); err != nil {
 		return err
 	}
 	m, err := cd.makeShards(ctx, set, missing, throttle)
@@ -157,6 +157,13 @@ func (cd *Coder) addShards(ctx context.Context, set *reader.Shards, missing uint
 		return err
 	}
 	return cd.commitShardMark(m)
+}
+
+func (cd *Coder) checkSpaceForShards(need int64) error {
+	if cd.v.isWhole() {
+		return cd.dir.CheckSpaceForShards(need)
+	}
+	return cd.dir.CheckSpace("the shards", need)
 }
 
 // undoAddShards goes back to set after a failed attempt to add shards to it. The mark on disk may

@@ -28,6 +28,8 @@ type ShardSource interface {
 	// Throttle waits until n more bytes of shards may be written, for which so many are fetched. An error ends
 	// CreateFromShards.
 	Throttle(ctx context.Context, n, fetched int64) error
+	// ReplacesCopies reports whether the volume is being put into shards, so that they free room on other disks.
+	ReplacesCopies() bool
 }
 
 // Seed returns what another node needs, besides shards and index rows, to build a copy from the shards: the mark that
@@ -128,7 +130,7 @@ func (g *seededCopy) write(ctx context.Context, spec volume.Spec) error {
 	fs, m := g.s.opts.FS, g.mark
 	length := m.Layout(g.s.opts.Small).Length()
 	need := int64(bits.OnesCount32(m.Stored))*length + m.Checkpoint.Rows*format.RowSize
-	if err := g.d.CheckSpace("the shards", need+g.d.Headroom()); err != nil {
+	if err := g.checkSpace(need); err != nil {
 		return err
 	}
 	if err := vfs.Replace(fs, g.base+format.ExtCopy, format.EncodeCopyFile(m.Checkpoint.Volume, m.Checkpoint.Copy, g.epochs)); err != nil {
@@ -162,6 +164,13 @@ func (g *seededCopy) write(ctx context.Context, spec volume.Spec) error {
 		return err
 	}
 	return vfs.Replace(fs, g.base+format.ExtShardMark, m.Encode())
+}
+
+func (g *seededCopy) checkSpace(need int64) error {
+	if g.from.ReplacesCopies() {
+		return g.d.CheckSpaceForShards(need)
+	}
+	return g.d.CheckSpace("the shards", need+g.d.Headroom())
 }
 
 // writeShards fetches the shards that the copy stores from other nodes, block by block. A shard that

@@ -54,6 +54,8 @@ func newSeeder(t *testing.T) *seeder {
 }
 
 // Throttle does not wait.
+func (x *seeder) ReplacesCopies() bool { return false }
+
 func (x *seeder) Throttle(ctx context.Context, _, _ int64) error { return ctx.Err() }
 
 // Has says that all shards are elsewhere.

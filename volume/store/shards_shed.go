@@ -41,6 +41,7 @@ func (cd *Coder) Shed() (err error) {
 	if err := cd.Location().Replace(format.ExtShardMark, set.Encode()); err != nil {
 		return err
 	}
+	defer cd.dir.CheckSoon() // uploads may wait for the space
 	return cd.releasePrefix(set)
 }
 

@@ -102,6 +102,7 @@ type Options struct {
 	failures *atomic.Uint64 // set by Open; see Store.Failures
 	stored   *atomic.Int64  // set by Open; the bytes that were appended on all disks, without deletions
 	read     *atomic.Bool   // set by Open; see Store.YieldToReader
+	hurried  *atomic.Bool   // set by Open; see Store.HurryCompactions
 
 	reviving bool // set for the one copy that Revive opens; see ErrSumsInDoubt
 }
@@ -165,6 +166,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("store: sync %q is neither %q nor %q", o.Sync, SyncGroup, SyncOS)
 	}
 	o.cache, o.bad, o.failures = new(reader.Cache), make(chan BadPlace, maxBad), new(atomic.Uint64)
+	o.hurried = new(atomic.Bool)
 	o.stored, o.read, o.cuts = new(atomic.Int64), new(atomic.Bool), &cutTails{byPath: map[string]cutTail{}}
 	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]Served{}, operations: map[volume.ID]*operation{}, hungAtStart: map[*volumedir.Dir]*dirOpening{}}
 	s.servedIn = map[*volumedir.Dir]int{}

@@ -121,12 +121,22 @@ func (d *Dir) Report(used int) volume.DiskReport {
 // CheckSpace returns volume.ErrNoSpace unless MinFree stays free after need more bytes. It asks the
 // disk. what names these bytes in the error.
 func (d *Dir) CheckSpace(what string, need int64) error {
+	return d.checkSpace(what, need, d.opts.MinFree)
+}
+
+// CheckSpaceForShards is CheckSpace for shards that replace whole copies. They may take all that uploads may, because a
+// full disk has no other way to free room.
+func (d *Dir) CheckSpaceForShards(need int64) error {
+	return d.checkSpace("the shards", need, d.opts.MinFree/4)
+}
+
+func (d *Dir) checkSpace(what string, need int64, minFree uint64) error {
 	if need == 0 {
 		return nil
 	}
 	space, err := d.opts.FS.Space(d.Path)
-	if err == nil && uint64(need)+d.opts.MinFree > space.Free {
-		err = NoSpaceError(what, need, d.opts.MinFree, space.Free)
+	if err == nil && uint64(need)+minFree > space.Free {
+		err = NoSpaceError(what, need, minFree, space.Free)
 	}
 	return err
 }
