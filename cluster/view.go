@@ -80,6 +80,17 @@ type ViewSpace struct {
 	Usable    int64 `json:"usable"`    // bytes of new data that fit into them
 	Copies    int   `json:"copies"`    // in which that data is kept: by the replication of S3, or the default one once files are stored by id
 	Even      int64 `json:"even"`      // the part of Available that shards can take, which need as much room on each of several nodes
+	// DataShards and ParityShards are set if new data goes into such shards by itself. Usable counts with that.
+	DataShards   int `json:"data_shards,omitempty"`
+	ParityShards int `json:"parity_shards,omitempty"`
+}
+
+// OnDisks returns how much of the disks so many bytes of new data take in the end.
+func (s ViewSpace) OnDisks(bytes int64) int64 {
+	if s.DataShards > 0 {
+		return bytes / int64(s.DataShards) * int64(s.DataShards+s.ParityShards)
+	}
+	return bytes * int64(s.Copies)
 }
 
 // UnknownSeconds is the ViewWork.Seconds of work whose rate is not known yet.

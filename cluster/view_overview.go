@@ -31,7 +31,10 @@ func (v View) Survival() ViewFact {
 func (v View) UsableNote() string {
 	s, coded := v.Space, v.Coding.Coded
 	text := "in " + volume.Count(s.Copies, "copy")
-	if inShards := int64(float64(s.Even) * float64(coded.Bytes) / float64(max(coded.Disk, 1))); inShards > s.Usable {
+	switch inShards := int64(float64(s.Even) * float64(coded.Bytes) / float64(max(coded.Disk, 1))); {
+	case s.DataShards > 0:
+		text = fmt.Sprintf("in %d+%d shards", s.DataShards, s.ParityShards)
+	case inShards > s.Usable:
 		text += ", or about " + Bytes(inShards) + " once it is in shards"
 	}
 	if s.Freeable > 0 {

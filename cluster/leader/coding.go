@@ -43,15 +43,29 @@ type conversionState struct {
 func (t *term) codeSettings() placement.CodeSettings {
 	code := t.opt.Coding()
 	code.Garbage, code.CanRewrite = t.space.garbageRule(), t.checkRewriteSupported() == nil
+	code.Compacting, code.AwaitsRoom = t.compactions.busyNodes(), t.roomMaker.hasLatelyRun(time.Now())
+	return code
+}
+
+// automaticCoding returns the settings for what the leader does unasked. Only the round loop calls it.
+func (t *term) automaticCoding(now time.Time) placement.CodeSettings {
+	code := t.codeSettings()
+	if t.moves.isPaused(now) { // an operator wants volumes to stay as they are for now
+		code.IdleAfter = 0
+	}
+	if t.volatile.compactionOff() {
+		code.Garbage.Threshold = 0
+	}
+	code.InBackoff = func(id volume.ID) bool { return t.conversions.inBackoff(id, now, t.room.fullDisks > 0) }
 	return code
 }
 
 // startConversions proposes the steps that begin to put volumes into shards, or to take them
-// out, at most once per conversionInterval. It also updates what operators see of conversions.
+// out, at most once per conversionInterval unless the disks are pressed. It also updates what operators see of conversions.
 // placement.Reconcile does the rest.
 func (t *term) startConversions(view placement.View, now time.Time) {
 	c := &t.conversions
-	if now.Before(c.nextCheckAt) {
+	if isAwaited := t.roomMaker.current().Codes; now.Before(c.nextCheckAt) && !isAwaited {
 		if t.cadence.wasRequested { // this survey may have been requested for the check, so the request is renewed
 			t.cadence.requestSurvey()
 		}
@@ -60,11 +74,8 @@ func (t *term) startConversions(view placement.View, now time.Time) {
 	began := time.Now()
 	// Checks take at most a twentieth of the time.
 	defer func() { c.nextCheckAt = now.Add(max(conversionInterval, 20*time.Since(began))) }()
-	settings := t.codeSettings()
-	if t.moves.isPaused(now) { // an operator wants volumes to stay as they are for now
-		settings.IdleAfter = 0 // no volume goes into shards merely for being idle
-	}
-	found := placement.PlanConversions(view, t.opt.Placement, settings, func(id volume.ID) bool { return c.inBackoff(id, now) })
+	settings := t.automaticCoding(now)
+	found := placement.PlanConversions(view, t.opt.Placement, settings)
 	c.updateSummary(view, settings, found, now)
 	c.updateStalls(placement.Conversions(view, t.opt.Placement, settings), now)
 	var steps []placement.Step
@@ -87,10 +98,15 @@ func (c *conversionState) isBusy() bool {
 	return len(c.summary.Into)+len(c.summary.Out) > 0
 }
 
-func (c *conversionState) inBackoff(id volume.ID, now time.Time) bool {
+// inBackoff reports whether it is too soon for another attempt. The pause is shorter while a disk is full.
+func (c *conversionState) inBackoff(id volume.ID, now time.Time, hasFullDisk bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.backoffs[id].IsDue(now)
+	last := c.backoffs[id]
+	if hasFullDisk {
+		last.Pause /= backoffDivisorForRoom
+	}
+	return !last.IsDue(now)
 }
 
 // noteAttempt starts or extends the backoff of a volume whose next entry begins an encoding. The backoff is

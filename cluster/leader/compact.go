@@ -107,7 +107,7 @@ func (c *compaction) mayMakeRoom(now time.Time) bool {
 // compactionLoad counts the compactions under way during one survey, with those that it orders.
 type compactionLoad struct {
 	running int
-	busy    map[volume.NodeID]bool // nodes with a copy that is being compacted
+	busy    map[volume.NodeID]bool // nodes with a copy that is being compacted, or whose room shards have borrowed
 }
 
 func (l *compactionLoad) add(run *compaction) {
@@ -199,15 +199,27 @@ func (c *compactions) isBusy() bool {
 	return c.manual != nil || len(c.damagedSince) > 0
 }
 
+// busyNodes lists the nodes on which a compaction is under way.
+func (c *compactions) busyNodes() (nodes []volume.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, run := range c.runs {
+		if run.isUnderWay() {
+			nodes = append(nodes, run.holders...)
+		}
+	}
+	return nodes
+}
+
 // orderCompactions checks the compactions under way, and orders new ones as far as the load allows. Rewrites of
 // volumes in shards come first, then what an operator has asked for. Unless automatic compaction is off, volumes on
 // disks that are short of space follow, and then those with enough garbage. It returns the changes of primaries that
 // rewrites wait for.
 func (t *term) orderCompactions(view placement.View, now time.Time) []placement.Step {
-	c := &t.compactions
+	c, code := &t.compactions, t.automaticCoding(now)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	load := &compactionLoad{busy: map[volume.NodeID]bool{}}
+	load := &compactionLoad{busy: t.roomMaker.lendingNodes()}
 	for id, run := range c.runs {
 		if forget := c.checkLocked(run, findVolume(view, id), now); forget {
 			delete(c.runs, id)
@@ -215,7 +227,7 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 			load.add(run)
 		}
 	}
-	steps, untriedRewrites := t.orderRewritesLocked(view, now, load)
+	steps, untriedRewrites := t.orderRewritesLocked(view, code, now, load)
 	if c.manual != nil {
 		untried := c.orderManualLocked(view, now, load)
 		if untried+untriedRewrites == 0 { // the operator gets an answer once these have ended

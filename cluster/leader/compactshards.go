@@ -34,12 +34,8 @@ func (t *term) checkRewriteSupported() error {
 // failure, it is also rewritten if it has enough garbage, or its shards have been damaged for
 // rewriteDamagedAfter. It returns the changes of primaries that must come first, and how many of the requested
 // volumes had not been tried before this call.
-func (t *term) orderRewritesLocked(view placement.View, now time.Time, load *compactionLoad) (steps []placement.Step, untried int) {
+func (t *term) orderRewritesLocked(view placement.View, code placement.CodeSettings, now time.Time, load *compactionLoad) (steps []placement.Step, untried int) {
 	c, manual := &t.compactions, t.compactions.manual
-	code := t.codeSettings()
-	if t.volatile.compactionOff() {
-		code.Garbage.Threshold = 0 // no automatic compaction
-	}
 	requestedShare := math.Inf(1) // without a request, no share of garbage is enough
 	if manual != nil {
 		requestedShare = manual.request.Share
@@ -51,7 +47,8 @@ func (t *term) orderRewritesLocked(view placement.View, now time.Time, load *com
 		if r.Waits != "" || t.checkRewriteSupported() != nil { // it cannot begin now, or a master is too old
 			continue
 		}
-		due := r.NeedsSpace || r.HasGarbage
+		mustWait := r.RunsAlone && load.running > 0
+		due := r.NeedsSpace || r.HasGarbage && !mustWait
 		if r.Damaged {
 			c.damagedSince[e.Volume] = cmp.Or(damagedBefore[e.Volume], now)
 			due = due || now.Sub(c.damagedSince[e.Volume]) >= rewriteDamagedAfter

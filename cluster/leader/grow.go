@@ -166,6 +166,8 @@ func (t *term) growOnce(ctx context.Context, g pendingGrow) ([]*volume.Entry, er
 // refuseGrow returns the answer to a request whose attempt has failed with err, or nil if the request should wait.
 func (t *term) refuseGrow(g pendingGrow, err error) error {
 	switch {
+	case g.Insists && errors.Is(err, volume.ErrRoomComing):
+		return err
 	case g.TwoCopies:
 		return t.refuseTwoCopies(place{g.Spec, g.ThreeCopies}, err)
 	case t.worthRetrying(err, g.began), volume.IsAny(err, errGrowBackoff, errFreeingSlots):
@@ -398,7 +400,7 @@ func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Tim
 	if newer, _ := t.opt.Log.Catalog(); newer != cat {
 		view = t.agenda.View(newer, now)
 	}
-	requests := placement.PlanGrowth(view, t.opt.Placement)
+	requests := placement.PlanGrowth(view, t.currentSettings())
 	for _, req := range requests {
 		if now.Sub(t.grownAt[req.Spec]) < minGrowBackoff || t.checkGrowBackoff(req.Spec, now) != nil {
 			continue

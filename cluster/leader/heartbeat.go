@@ -206,6 +206,7 @@ func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error
 	o.Drop = append(o.Drop, s.dropSentAt.takeDue(s.t.leftOvers.ordersFor(s.node), now)...)
 	o.Compact = s.t.compactions.ordersFor(s.node, now, s.compactSentAt)
 	o.Unhurried = s.t.compactions.unhurried.Load()
+	o.Pressed = s.t.roomMaker.isUrgent(now)
 	o.Freeable = s.t.space.freeableOn(s.node)
 	o.Yield = s.t.primaries.ordersFor(s.node)
 	o.Unmark = s.t.unmark.ordersFor(s.t.topo, s.node, now)

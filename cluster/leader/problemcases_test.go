@@ -210,8 +210,9 @@ var nodeCases = []problemCase{
 	{is: "nearly-full", says: "uploads will be refused after about", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		taken := 200 * int64(len(l.cat().Volumes()))
-		l.disks(taken+taken/10, "a")
-		return l, func() { l.disks(taken+taken/8, "a") }
+		withRoom := func(bytes int64) int64 { return bytes * 4 / 3 } // so small a disk keeps a quarter for compactions
+		l.disks(withRoom(taken+taken/10), "a")
+		return l, func() { l.disks(withRoom(taken+taken/8), "a") }
 	}},
 	{is: "uploads-refused", when: "with full disks", says: "free space", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
@@ -236,6 +237,20 @@ var nodeCases = []problemCase{
 			}
 		})
 		return l, func() { l.isCalled("uploads wait for room, 2 warnings"); l.reports("a", nil) }
+	}},
+	{is: "uploads-slowed", says: "compactions are freeing deleted data", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.reports("a", func(r *volume.Report) {
+			r.Disks[0].AllB, r.Disks[0].FreeB = 100<<30, 10<<30
+			for i := range r.Copies {
+				r.Copies[i].Compacting, r.Copies[i].Dir = true, r.Disks[0].Dir
+			}
+		})
+		l.within(time.Minute, "the leader sets a pace", func() bool {
+			pace, err := l.current().Pace(t.Context(), cluster.PaceRequest{From: "a", Slowed: true})
+			return err == nil && pace.Rate > 0
+		})
+		return l, nil
 	}},
 	{is: "uploads-refused", when: "with full volumes in all slots", says: "add a disk or a volume server", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")

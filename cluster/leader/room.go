@@ -93,7 +93,7 @@ func (t *term) isRoomComing(shortages []placement.Shortage) bool {
 	})
 }
 
-// causeOf says why the disk of s is full, and what to do. Unless volumes are moving off it, it takes the first cause
+// causeOf says why the disk of s is full, and what to do. Unless shards or moves are freeing room, it takes the first cause
 // that applies: garbage in volumes that can be compacted, deleted objects that a backup holds, garbage that cannot be
 // compacted, deleted objects that are not removed yet, or no garbage at all. passing is set if room is coming by itself.
 // Otherwise the text also names other programs' files, if they take a quarter of the disk. s3 may be nil.
@@ -112,7 +112,10 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 	others := int64(s.Disk.AllB-min(s.Disk.FreeB, s.Disk.AllB)) - s.Stored // bytes of files that are no volumes
 	othersTakeMuch := others >= int64(s.Disk.AllB/4)
 	c := fullCause{at: placement.Location{Node: s.Node, Dir: s.Disk.Dir}, advice: freeSpaceAdvice}
-	switch {
+	switch work := t.roomMaker.current(); {
+	case work.IsComing() && compactable == 0:
+		c.what = "room is coming: " + describeRoomWork(work)
+		c.passing, c.advice = true, "wait"
 	case t.moves.isRelieving(c.at):
 		c.what = "room is coming: volumes are moving to a disk that has space"
 		c.passing, c.advice = true, "wait"

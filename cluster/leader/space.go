@@ -3,6 +3,7 @@ package leader
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
@@ -13,22 +14,22 @@ import (
 
 const nearlyFull problemType = "nearly-full"
 
-// spaceState is what the last survey has found out about garbage.
+// spaceState is what the last survey has found out about garbage and shards.
 type spaceState struct {
 	mu       sync.Mutex
 	rule     placement.GarbageRule
-	freeable map[placement.Location]int64
+	prospect placement.Prospect
 }
 
-func (t *term) surveySpace(view placement.View) {
+func (t *term) surveySpace(view placement.View, now time.Time) {
 	rule := placement.GarbageRule{Threshold: t.opt.GarbageThreshold, MayWait: t.opt.GarbageMayWait}.At(view, t.opt.Placement)
-	var freeable map[placement.Location]int64
-	if t.compactsByItself() {
-		freeable = placement.Freeable(view, rule.Threshold)
-	}
+	t.space.mu.Lock()
+	t.space.rule = rule
+	t.space.mu.Unlock()
+	prospect := placement.NewProspect(view, t.opt.Placement, t.automaticCoding(now))
 	t.space.mu.Lock()
 	defer t.space.mu.Unlock()
-	t.space.rule, t.space.freeable = rule, freeable
+	t.space.prospect = prospect
 }
 
 func (s *spaceState) garbageRule() placement.GarbageRule {
@@ -41,7 +42,7 @@ func (s *spaceState) garbageRule() placement.GarbageRule {
 func (s *spaceState) freeableOn(node volume.NodeID) (byDir map[string]int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for at, n := range s.freeable {
+	for at, n := range s.prospect.Freeable {
 		if at.Node == node {
 			if byDir == nil {
 				byDir = map[string]int64{}
@@ -54,7 +55,7 @@ func (s *spaceState) freeableOn(node volume.NodeID) (byDir map[string]int64) {
 
 // sum adds up the disks of the nodes that are alive, but not those that are drained. Each file system counts once.
 // Uploads must leave the room that is kept for a compaction; copies and shards may take it.
-func (s *spaceState) sum(nodes []cluster.ViewNode, copies int, drainOf func(volume.NodeID) volume.DrainOrder) (space cluster.ViewSpace) {
+func (s *spaceState) sum(nodes []cluster.ViewNode, spec volume.Spec, drainOf func(volume.NodeID) volume.DrainOrder) (space cluster.ViewSpace) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n cluster.ViewNode) bool { return !n.Alive || drainOf(n.ID).Node })
@@ -69,50 +70,38 @@ func (s *spaceState) sum(nodes []cluster.ViewNode, copies int, drainOf func(volu
 			}
 		}
 	}
-	ofNodes := make([]int64, len(nodes))
-	for i, n := range nodes {
+	disks := map[volume.NodeID][]placement.SharedDisk{}
+	for _, n := range nodes {
 		for _, d := range n.Disks {
 			if !isUsable(n, d) {
 				continue
 			}
-			freeable := s.freeable[placement.Location{Node: n.ID, Dir: d.Dir}]
-			spare, shares := int64(d.FreeB)-int64(d.MinFreeB), max(sharers[d.Device], 1)
+			freeable, shares := s.prospect.Freeable[placement.Location{Node: n.ID, Dir: d.Dir}], max(sharers[d.Device], 1)
 			space.Freeable += freeable
-			space.Available += freeable + max(spare, 0)/shares
-			ofNodes[i] += max(freeable+(spare-int64(d.KeptB))/shares, 0)
+			space.Available += freeable + max(int64(d.FreeB)-int64(d.MinFreeB), 0)/shares
+			disks[n.ID] = append(disks[n.ID], placement.SharedDisk{DiskReport: d, Sharers: shares})
 		}
 	}
-	space.Usable, space.Copies = usable(ofNodes, copies), copies
-	const usualWidth = 6 // of 4+2
-	width := max(min(len(nodes), usualWidth), 1)
-	space.Even = int64(width) * usable(ofNodes, width)
+	usable := s.prospect.Usable(disks, spec)
+	space.Usable, space.Even, space.Copies = usable.Bytes, usable.Even, spec.Placement.Copies()
+	space.DataShards, space.ParityShards = usable.Data, usable.Parity
 	return space
 }
 
-// usable returns how many bytes fit if each is kept on so many of the nodes, which have this much room. A node
-// takes only one copy, so the room of one that is much larger than the others is of no use.
-func usable(room []int64, copies int) int64 {
-	slices.Sort(room)
-	var sum int64
-	for _, r := range room {
-		sum += r
+// deletedObjects returns the contents of S3, and whether the blobs of its deleted objects are removed early when uploads
+// need the room. s3 may be nil.
+func (t *term) deletedObjects(s3 *cluster.ViewS3) (objects *cluster.S3Contents, areRemoved bool) {
+	if s3 == nil || s3.Contents == nil || !t.compactsByItself() {
+		return nil, false
 	}
-	for _, largest := range slices.Backward(room) {
-		if largest <= sum/int64(copies) {
-			break
-		}
-		sum, copies = sum-largest, copies-1
-	}
-	return sum / int64(copies)
+	objects = s3.Contents
+	return objects, !objects.GarbageHeld && objects.Undeletable == "" && objects.AheadSeconds <= 0
 }
 
-// addDeletedObjects counts the bytes of deleted objects, whose blobs are removed early when uploads need the room.
+// addDeletedObjects counts the bytes of deleted objects as free.
 func (t *term) addDeletedObjects(v *cluster.View) {
-	if v.S3 == nil || v.S3.Contents == nil || !t.compactsByItself() {
-		return
-	}
-	objects := v.S3.Contents
-	if objects.GarbageHeld || objects.Undeletable != "" || objects.AheadSeconds > 0 {
+	objects, areRemoved := t.deletedObjects(v.S3)
+	if !areRemoved {
 		return
 	}
 	hasNoBlobs := func(g cluster.ViewGroup) bool { return g.Spec.Collection != volume.ReservedCollection(v.S3.Store) }
@@ -120,21 +109,26 @@ func (t *term) addDeletedObjects(v *cluster.View) {
 	if blobs.Degraded > 0 { // such a volume is not compacted
 		return
 	}
-	freed := int64(float64(blobs.Disk) * min(float64(objects.GarbageBytes)/float64(max(blobs.Bytes, 1)), 1))
+	share := min(float64(objects.GarbageBytes)/float64(max(blobs.Bytes, 1)), 1)
+	freed := int64(share * float64(blobs.Disk))
 	v.Space.Freeable += freed
 	v.Space.Available += freed
 	v.Space.Even += freed
-	v.Space.Usable += freed / int64(v.Space.Copies)
+	if v.Space.DataShards > 0 { // Usable counts whole copies as the shards that they will be
+		v.Space.Usable += int64(share * float64(blobs.Bytes))
+	} else {
+		v.Space.Usable += freed / int64(v.Space.Copies)
+	}
 }
 
-// mainReplication returns the replication of S3 while the store has no files by id, and otherwise usual.
-func (t *term) mainReplication(cat *catalog.Catalog, v *cluster.View, usual volume.Placement) volume.Placement {
+// mainSpec returns the spec of S3 while the store has no files by id, and otherwise that with the usual replication.
+func (t *term) mainSpec(cat *catalog.Catalog, v *cluster.View, usual volume.Placement) volume.Spec {
 	ofS3 := volume.ReservedCollection(cat.Metadata().Store)
 	hasFilesByID := func(g cluster.ViewGroup) bool { return g.Spec.Collection != ofS3 && g.Files > g.Deleted }
 	if !cat.Metadata().IsOpen() || slices.ContainsFunc(v.Summary.Groups, hasFilesByID) {
-		return usual
+		return volume.Spec{Placement: usual}
 	}
-	return cat.Replication(ofS3, t.opt.DefaultReplication)
+	return volume.Spec{Collection: ofS3, Placement: cat.Replication(ofS3, t.opt.DefaultReplication)}
 }
 
 // nearlyFullProblems warns when nine tenths of what uploads can fill are taken. A node that is down, and a disk
@@ -149,7 +143,7 @@ func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
 	for _, dir := range v.Summary.Dirs {
 		taken += dir.Disk
 	}
-	if slices.ContainsFunc(nodes, isInDoubt) || len(nodes) < v.Space.Copies || v.Space.Usable*int64(v.Space.Copies) >= taken/9 {
+	if slices.ContainsFunc(nodes, isInDoubt) || len(nodes) < v.Space.Copies || v.Space.OnDisks(v.Space.Usable) >= taken/9 {
 		return nil
 	}
 	p := warnProblem(nearlyFull, "the store is nearly full: uploads will be refused after about %s more", cluster.Bytes(v.Space.Usable))

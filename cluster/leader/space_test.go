@@ -7,30 +7,14 @@ import (
 	"weedd/volume"
 )
 
-func TestUsableSpaceNeedsRoomOnAsManyNodesAsThereAreCopies(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		room   []int64
-		copies int
-		want   int64
-	}{
-		{nil, 2, 0}, {[]int64{10}, 1, 10}, {[]int64{10}, 2, 0}, {[]int64{10, 10, 10}, 2, 15}, {[]int64{100, 10}, 2, 10},
-		{[]int64{10, 100, 10}, 2, 20}, {[]int64{100, 4, 100, 6}, 3, 10}, {[]int64{10, 0, 10}, 3, 0},
-	} {
-		if got := usable(c.room, c.copies); got != c.want {
-			t.Errorf("%+v: %d", c, got)
-		}
-	}
-}
-
 func TestShardsCanTakeOnlyTheRoomThatEnoughNodesHave(t *testing.T) {
 	t.Parallel()
 	for want, free := range map[int64][]uint64{30: {100, 10, 10}, 6: {100, 100, 100, 100, 1, 1}, 66: {10, 10, 10, 10, 10, 10, 10}} {
 		nodes := []cluster.ViewNode{{}} // a dead one
-		for _, bytes := range free {
-			nodes = append(nodes, cluster.ViewNode{Alive: true, Disks: []volume.DiskReport{{FreeB: bytes}}})
+		for i, bytes := range free {
+			nodes = append(nodes, cluster.ViewNode{Node: volume.Node{ID: volume.NodeID('a' + rune(i))}, Alive: true, Disks: []volume.DiskReport{{FreeB: bytes}}})
 		}
-		if got := new(spaceState).sum(nodes, 2, drains{}.of).Even; got != want {
+		if got := new(spaceState).sum(nodes, volume.Spec{Placement: 1}, drains{}.of).Even; got != want {
 			t.Errorf("%v: %d, want %d", free, got, want)
 		}
 	}
@@ -47,7 +31,7 @@ func TestWhatIsDrainedHasNoUsableSpace(t *testing.T) {
 		nodes = append(nodes, cluster.ViewNode{Node: volume.Node{ID: id}, Alive: true, Disks: []volume.DiskReport{{Dir: "/1", FreeB: 10}, {Dir: "/2", FreeB: 10}}})
 	}
 	for want, drained := range map[int64]drains{30: {}, 25: {"a": {Dirs: []string{"/2"}}}, 20: {"a": {Node: true}}} {
-		if got := new(spaceState).sum(nodes, 2, drained.of).Usable; got != want {
+		if got := new(spaceState).sum(nodes, volume.Spec{Placement: 1}, drained.of).Usable; got != want {
 			t.Errorf("%v: %d, want %d", drained, got, want)
 		}
 	}
@@ -57,7 +41,7 @@ func TestTheRoomForACompactionIsNotUsable(t *testing.T) {
 	t.Parallel()
 	for free, want := range map[uint64]int64{100: 30, 70: 0, 40: 0} {
 		disk := volume.DiskReport{FreeB: free, MinFreeB: 10, KeptB: 60}
-		space := new(spaceState).sum([]cluster.ViewNode{{Alive: true, Disks: []volume.DiskReport{disk}}}, 1, drains{}.of)
+		space := new(spaceState).sum([]cluster.ViewNode{{Alive: true, Disks: []volume.DiskReport{disk}}}, volume.Spec{}, drains{}.of)
 		if space.Usable != want || space.Available != int64(free)-10 {
 			t.Errorf("%d free: %+v, want %d usable", free, space, want)
 		}

@@ -54,6 +54,7 @@ type term struct {
 	compactions   compactions
 	conversions   conversionState
 	space         spaceState
+	roomMaker     roomMaker
 	progress      progressTracker
 	balancer      balancer
 	primaries     primaryBalancer
@@ -92,6 +93,7 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		unmark:      unmarkRequests{sentAt: map[volume.ID]map[volume.NodeID]time.Time{}},
 		compactions: compactions{log: opt.Logger, runs: map[volume.ID]*compaction{}},
 		conversions: conversionState{backoffs: map[volume.ID]backoff{}},
+		roomMaker:   roomMaker{askedAt: map[volume.NodeID]time.Time{}},
 		moves:       moveTracker{whyOff: opt.WhyBalancePaused},
 		grownAt:     map[volume.Spec]time.Time{},
 		growBackoff: map[volume.Spec]backoff{},
@@ -254,17 +256,18 @@ func (t *term) runRound(cat *catalog.Catalog) {
 func (t *term) currentSettings() placement.Settings {
 	settings, code := t.opt.Placement.WithDefaults(), t.opt.Coding()
 	settings.NewTimeout = t.opt.OwnDisks.Stretch(settings.NewTimeout)
-	settings.AllIntoShards = code.IdleAfter > 0 && len(code.Collections) == 0
+	settings.IntoShards, settings.Collections = code.IdleAfter > 0, code.Collections
 	return settings
 }
 
 // runSurvey begins compactions, conversions and, if mayMove is set, moves. view has all volumes.
 // It asks for the next survey soon while such work is under way.
 func (t *term) runSurvey(view placement.View, mayMove bool, now time.Time) {
-	t.surveySpace(view)
+	t.surveySpace(view, now)
+	t.surveyRoom(view, now)
 	t.scheduleCompactions(view, now)
 	t.startConversions(view, now)
-	if mayMove {
+	if mayMove && !t.roomMaker.current().Codes { // shards free more room than moves, and no volume that moves gets them
 		t.startMoves(view, now)
 	}
 	t.trackMoves(view, now)

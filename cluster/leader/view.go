@@ -88,8 +88,9 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	}
 	const defaultCollection = ""
 	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
-	main := t.mainReplication(cat, &v, usual)
-	v.Space = t.space.sum(v.Nodes, main.Copies(), func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) })
+	mainSpec := t.mainSpec(cat, &v, usual)
+	main := mainSpec.Placement
+	v.Space = t.space.sum(v.Nodes, mainSpec, func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) })
 	t.addDeletedObjects(&v)
 	worstLoss := t.fillShortfalls(&v, observed, cat, now)
 
@@ -110,7 +111,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		noRoom = t.checkRoom(cat, observed, usual, adv.causes, now)
 	}
 	if noRoom == nil {
-		noRoom = nearlyFullProblems(&v)
+		noRoom = slices.Concat(t.roomMaker.problems(now), nearlyFullProblems(&v))
 	}
 
 	names := v.Names()

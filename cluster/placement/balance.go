@@ -162,6 +162,7 @@ func newBalancer(v View, settings Settings) *balancer {
 			}
 			fs.freeBytes = min(fs.freeBytes, int64(r.FreeB))
 			fs.minFreeBytes, fs.isFull = max(fs.minFreeBytes, int64(r.MinFreeB)), fs.isFull || r.Full
+			fs.largestCopy = max(fs.largestCopy, int64(r.KeptB)) // for shards, a disk keeps the room of their whole volume
 			i := slices.IndexFunc(b.disks, func(d *disk) bool { return d.node == s && d.diskType == r.Disk && d.fs == fs })
 			if i < 0 {
 				i = len(b.disks)
@@ -369,7 +370,7 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 		return nil
 	}
 	// Open volumes leave such a difference, and their shards will even it out.
-	isPassing := b.settings.AllIntoShards && equalizing < 2*b.volumeLimit(from) && imbalance < to.fullnessWith(0)
+	isPassing := b.settings.IntoShards && len(b.settings.Collections) == 0 && equalizing < 2*b.volumeLimit(from) && imbalance < to.fullnessWith(0)
 	bestBenefit, movableBytes := 0.0, int64(0)
 	copies := from.largestFirst()
 	for i := range copies {

@@ -385,7 +385,7 @@ func TestCopiesThatWillGoIntoShardsMoveOnlyForALargeDifference(t *testing.T) {
 		v := placement.View{Nodes: []placement.Node{stock("a/r0/1", 1000, 0), stock("a/r1/2", 1000, 0)}}
 		stored(&v, 8, 20, 0, "1")
 		stored(&v, c.onSecond, 20, 0, "2")
-		if got := moves(placement.PlanBalance(v, placement.Settings{AllIntoShards: c.allIntoShards})); got != c.want {
+		if got := moves(placement.PlanBalance(v, placement.Settings{IntoShards: c.allIntoShards})); got != c.want {
 			t.Errorf("%+v: the plan is %q", c, got)
 		}
 	}

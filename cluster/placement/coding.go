@@ -19,8 +19,20 @@ type CodeSettings struct {
 	Collections  []string      // only for these; nil: for all
 	Data, Parity int           // 0: 10+4 if there are enough hosts, else 4+2
 	Narrows      bool          // in place of those, the first of 6+2, 4+2 and 3+2 for which there are nodes
+	ShardBlock   int64         // is erasure.Layout.Small, for tests
 	Garbage      GarbageRule
 	CanRewrite   bool // the masters know rewrites, see Rewrite
+
+	// The rest is what the leader knows of its own work.
+
+	InBackoff  func(volume.ID) bool // an attempt to put the volume into shards has lately failed; may be nil
+	Compacting []volume.NodeID      // nodes that need the room which they keep for a compaction
+	AwaitsRoom bool                 // conversions or compactions have lately run, so the reports may lack room that they free
+}
+
+// isTooSoon reports whether vol must not go into shards unasked now.
+func (c CodeSettings) isTooSoon(vol *Volume) bool {
+	return vol.Entry.Coding == nil && !vol.hasOperatorsMark() && c.InBackoff != nil && c.InBackoff(vol.Entry.Volume)
 }
 
 func (c CodeSettings) appliesTo(collection string) bool {
@@ -35,6 +47,8 @@ const (
 	// shardGarbageThreshold is the share of garbage from which a volume in shards is
 	// compacted, if the operator has set the threshold. If plain volumes are compacted only at a higher share, that one counts.
 	shardGarbageThreshold = 0.5
+	// pressedIdleAfter takes the place of CodeSettings.IdleAfter on a pressed disk. Uploads that were under way end meanwhile.
+	pressedIdleAfter = time.Second
 )
 
 // noConversion says why a volume stays as it is. The zero value means that it changes.
@@ -42,6 +56,7 @@ type noConversion struct {
 	why         string
 	permanent   bool // it stays permanently, unless the cause in why is removed
 	tooFewNodes bool // it goes into shards once there are enough nodes with space
+	passing     bool // the cause ends by itself in a moment, or with other work
 }
 
 // blocks reports whether the volume stays as it is.
@@ -57,22 +72,22 @@ type ConversionPlan struct {
 }
 
 // PlanConversions returns the steps that begin to put volumes into shards or take them out, an operator's requests
-// first, and at most maxConversionsPerNode on a node. None begins while another volume's copy catches up, because
-// repairs, drains and moves come first. Further steps withdraw requests that can never be met. The plan also counts the
-// volumes that lack nodes for their shards. inCooldown reports that it is too soon to put a volume into shards unasked.
-func PlanConversions(v View, settings Settings, code CodeSettings, inCooldown func(volume.ID) bool) (out ConversionPlan) {
+// first, and at most maxConversionsPerNode on a node. Repairs, drains and moves come first: while another volume's copy
+// catches up, only one conversion runs, and only for a pressed disk. Further steps withdraw requests that can never be met.
+// The plan also counts the volumes that lack nodes for their shards.
+func PlanConversions(v View, settings Settings, code CodeSettings) (out ConversionPlan) {
 	p := newPlanner(v, settings)
 	busy, repairing := p.workUnderWay(v)
 	out.Stuck, out.WhyStuck = p.countStuckShards(v)
 	atLimit := func(h volume.Holder) bool { return busy[h.Node] >= maxConversionsPerNode }
+	buildsTooMany := func(h volume.Holder) bool { return NeedsCopyID(h) && p.byID[h.Node].joining >= p.settings.RepairCopies }
 	postponed := 0
-	for _, vol := range conversionCandidates(v, code) {
+	for _, vol := range p.conversionCandidates(code) {
 		if postponed == maxPostponedConversions { // each was costly to plan, only to wait
 			break
 		}
 		e := vol.Entry
-		tooSoon := func() bool { return e.Coding == nil && !vol.hasOperatorsMark() && inCooldown(e.Volume) }
-		if slices.ContainsFunc(e.InSync, atLimit) || tooSoon() {
+		if slices.ContainsFunc(e.InSync, atLimit) || code.isTooSoon(vol) {
 			continue
 		}
 		s, blocker := p.planConversion(vol, code)
@@ -88,17 +103,37 @@ func PlanConversions(v View, settings Settings, code CodeSettings, inCooldown fu
 		}
 		if next := s.Change.Next; next.Coding != e.Coding { // a conversion begins; other steps only close a volume, and need not wait
 			holders := slices.Concat(next.InSync, next.Joining)
-			if repairing || slices.ContainsFunc(holders, atLimit) {
+			isUrgent := len(busy) == 0 && e.Coding == nil && p.isPressed(vol)
+			mustWait := repairing || slices.ContainsFunc(holders, atLimit) || slices.ContainsFunc(next.Joining, buildsTooMany)
+			if mustWait && !isUrgent {
 				postponed++
 				continue
 			}
 			for _, h := range holders {
 				busy[h.Node]++
 			}
+			p.reserveShards(next)
 		}
 		out.Steps = append(out.Steps, s)
 	}
 	return out
+}
+
+// reserveShards adds to the load of the nodes what the entry next asks of them, if it begins an encoding.
+func (p *planner) reserveShards(next volume.Entry) {
+	c := next.Coding
+	if c.Stage != volume.CodingBegun {
+		return
+	}
+	length := c.End / int64(c.Data)
+	for i, h := range slices.Concat(next.InSync, next.Joining) { // beginEncoding lists the parts in this order
+		s := p.byID[h.Node]
+		s.incoming += length * int64(bits.OnesCount32(c.Parts[i].Shards))
+		if NeedsCopyID(h) {
+			s.copies++
+			s.joining++
+		}
+	}
 }
 
 // isCatchingUp reports whether a joining copy of vol is making progress. That needs a primary to copy from.
@@ -140,15 +175,17 @@ func (p *planner) countStuckShards(v View) (stuck int, first string) {
 }
 
 // conversionCandidates lists the volumes that may have to be converted: first those that an operator has
-// marked, then those that have been idle for longest.
-func conversionCandidates(v View, code CodeSettings) (volumes []*Volume) {
-	for vol := range v.eachVolume {
-		if vol.mayConvert(code) {
+// marked, then those on the fullest of the pressed disks, then those that have been idle for longest.
+func (p *planner) conversionCandidates(code CodeSettings) (volumes []*Volume) {
+	pressure := map[*Volume]float64{}
+	for vol := range p.view.eachVolume {
+		if p.mayConvert(vol, code) {
 			volumes = append(volumes, vol)
+			pressure[vol] = max(p.fullestDisk(vol), pressedAbove)
 		}
 	}
 	slices.SortFunc(volumes, func(a, b *Volume) int {
-		return cmp.Or(falseFirst(!a.hasOperatorsMark(), !b.hasOperatorsMark()),
+		return cmp.Or(falseFirst(!a.hasOperatorsMark(), !b.hasOperatorsMark()), cmp.Compare(pressure[b], pressure[a]),
 			cmp.Compare(b.sinceLastUpload(), a.sinceLastUpload()), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
 	})
 	return volumes
@@ -166,14 +203,14 @@ func (vol *Volume) hasOperatorsMark() bool { return vol.Entry.Form != "" }
 
 // mayConvert reports whether anything calls for a conversion of vol. It is a quick check, and false of
 // nearly all volumes.
-func (vol *Volume) mayConvert(code CodeSettings) bool {
+func (p *planner) mayConvert(vol *Volume, code CodeSettings) bool {
 	switch e := vol.Entry; {
 	case e.Coding != nil:
 		return vol.whyLeaveShards(code) != ""
 	case e.Form != "": // an operator has chosen
 		return e.Form == volume.FormShards
 	default:
-		return code.appliesTo(e.Spec.Collection) && vol.sinceLastUpload() >= code.IdleAfter
+		return code.appliesTo(e.Spec.Collection) && (vol.sinceLastUpload() >= code.IdleAfter || e.State == volume.StateFull && p.isPressed(vol))
 	}
 }
 
@@ -360,43 +397,52 @@ func (vol *Volume) WhyNeverInShards(code CodeSettings) string {
 func (p *planner) planEncoding(vol *Volume, code CodeSettings) (s Step, blocker noConversion) {
 	e, r := vol.Entry, vol.reportFrom(vol.Entry.Primary)
 	leaves := func(h volume.Holder) bool { return p.isLeaving(vol, h) }
+	isAway := func(h volume.Holder) bool { return !p.isAlive(h) || !vol.isHealthy(h) }
 	noShardSupport := func(h volume.Holder) bool { return p.byID[h.Node] == nil || !p.byID[h.Node].SupportsShards }
 	switch never := vol.WhyNeverInShards(code); {
 	case never != "":
 		return s, noConversion{why: never, permanent: true}
 	case r == nil:
 		return s, noConversion{why: "its primary has not reported it yet"}
-	case (e.State == volume.StateOpen || e.State == volume.StateNoRoom) && e.Form == volume.FormShards && p.hasLivePrimary(vol):
-		if _, why := p.chooseShardLayout(vol, code); why != "" { // it must not be closed in vain
-			return s, noConversion{why: why, tooFewNodes: true}
+	case takesNewFiles(e) && e.Form == volume.FormShards && p.hasLivePrimary(vol):
+		if _, blocker := p.chooseShardLayout(vol, code); blocker.blocks() { // it must not be closed in vain
+			return s, blocker
 		}
-		d := p.draftOf(vol)
-		d.next.State = volume.StateFull
-		d.addReason("it will go into shards, so it gets no new files")
-		s, _ = d.toStep()
-		return s, noConversion{}
+		return p.closingStep(vol, "it is marked for conversion"), noConversion{}
 	case e.State != volume.StateFull:
 		return s, noConversion{why: "it still gets new files; it goes into shards once it is full"}
 	case slices.ContainsFunc(e.InSync, noShardSupport):
 		return s, noConversion{why: "one of its nodes runs a version that does not support shards"}
 	case !vol.allCopiesStable(p.candidates) || r.Committed < r.Size:
-		return s, noConversion{why: "not all of its copies are available, healthy and in sync"}
+		hasAllCopies := len(e.InSync) >= e.Copies() && len(e.Joining) == 0 && !slices.ContainsFunc(e.InSync, isAway)
+		return s, noConversion{why: "not all of its copies are available, healthy and in sync", passing: hasAllCopies}
 	case slices.ContainsFunc(e.InSync, leaves):
 		return s, noConversion{why: "one of its copies must move first"}
 	case r.Version != 0:
 		return s, noConversion{why: fmt.Sprintf("its records have version %d, which is not put into shards", r.Version), permanent: true}
 	case len(p.strays[e.Volume]) > 0:
-		return s, noConversion{why: "other files with its volume number must be compared with it first"}
-	case code.Garbage.IsDue(vol):
+		return s, noConversion{why: "other files with its volume number must be compared with it first", passing: !slices.ContainsFunc(p.strays[e.Volume], p.lingers)}
+	case code.Garbage.IsDue(vol) && p.obstacleToCompaction(vol).Lacks == 0:
 		return s, noConversion{why: "it must be compacted first"}
-	case e.Form == "" && vol.sinceLastUpload() < code.IdleAfter:
-		return s, noConversion{why: fmt.Sprintf("its last write was %v ago; it goes into shards after %v without writes", vol.sinceLastUpload().Round(time.Second), code.IdleAfter)}
 	}
-	l, why := p.chooseShardLayout(vol, code)
-	if why != "" {
-		return s, noConversion{why: why, tooFewNodes: true}
+	if quiet := vol.sinceLastUpload(); e.Form == "" && quiet < code.IdleAfter {
+		if !p.isPressed(vol) {
+			return s, noConversion{why: fmt.Sprintf("its last write was %v ago; it goes into shards after %v without writes", quiet.Round(time.Second), code.IdleAfter)}
+		}
+		if quiet < pressedIdleAfter {
+			return s, noConversion{why: "its last uploads may not be reported yet", passing: true}
+		}
+	}
+	l, blocker := p.chooseShardLayout(vol, code)
+	if blocker.blocks() {
+		return s, blocker
 	}
 	return p.beginEncoding(vol, l, code), noConversion{}
+}
+
+// lingers reports whether the stray copy s is not about to be dropped.
+func (p *planner) lingers(s Stray) bool {
+	return !p.isNodeAlive(s.Node) || s.Report.IsForeign() || s.Report.State != volume.CopyHealthy
 }
 
 // beginEncoding returns the step that begins to put the committed bytes of vol into the shards of l. Nodes of l
@@ -408,13 +454,16 @@ func (p *planner) beginEncoding(vol *Volume, l shardLayout, code CodeSettings) S
 		h, _, ok := e.Holder(s.ID)
 		if !ok {
 			h = volume.Holder{Node: s.ID}
-			d.addJoining(h, s, l.shardLength(d.next.Coding.End)*int64(bits.OnesCount32(l.parts[i])))
+			d.next.Joining = append(d.next.Joining, h)
 		}
 		d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Copy: h.Copy, Shards: l.parts[i]})
 	}
-	if e.Form == volume.FormShards {
+	switch {
+	case e.Form == volume.FormShards:
 		d.addReason("it is marked for conversion")
-	} else {
+	case vol.sinceLastUpload() < code.IdleAfter:
+		d.addReason("it is full, and its disks are short of room")
+	default:
 		d.addReason("it is full and has had no writes for %v", code.IdleAfter)
 	}
 	d.addReason("it goes into %d+%d shards on %d nodes", l.data, l.parity, len(l.nodes))

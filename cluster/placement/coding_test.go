@@ -99,7 +99,7 @@ func TestShardsAreSpreadSoThatEnoughMayBeLost(t *testing.T) {
 			tt.set.IdleAfter = time.Hour
 			v := placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{quiet(tt.nodes, place(t, tt.p))}}
 			got := reason(v, tt.set)
-			if steps := placement.PlanConversions(v, placement.Settings{}, tt.set, never).Steps; len(steps) == 1 && got == "" {
+			if steps := placement.PlanConversions(v, placement.Settings{}, tt.set).Steps; len(steps) == 1 && got == "" {
 				got = spreadOf(steps[0].Change.Next)
 			}
 			if !matches(got, tt.want) {
@@ -108,8 +108,6 @@ func TestShardsAreSpreadSoThatEnoughMayBeLost(t *testing.T) {
 		})
 	}
 }
-
-func never(volume.ID) bool { return false }
 
 func reason(v placement.View, code placement.CodeSettings) string {
 	why, _ := placement.WhyNotConverted(v, placement.Settings{}, code, 1)
@@ -225,7 +223,7 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 				tt.do(&v.Volumes[0], &v, &code)
 			}
 			got := reason(v, code)
-			for _, s := range placement.PlanConversions(v, placement.Settings{}, code, never).Steps {
+			for _, s := range placement.PlanConversions(v, placement.Settings{}, code).Steps {
 				got = string(s.Change.Next.State)
 				if s.Change.Next.Coding != nil {
 					got = string(s.Change.Next.Coding.Stage)
@@ -249,7 +247,7 @@ func TestAFewVolumesGoIntoShardsAtATime(t *testing.T) {
 	}
 	v.Volumes[1].Entry.Form = volume.FormShards
 	recode := func(skip volume.ID) (ids []volume.ID) {
-		for _, s := range placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}, func(id volume.ID) bool { return id == skip }).Steps {
+		for _, s := range placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour, InBackoff: func(id volume.ID) bool { return id == skip }}).Steps {
 			ids = append(ids, s.Volume)
 		}
 		return ids
@@ -371,7 +369,7 @@ func TestStuckVolumesHoldBackNoConversion(t *testing.T) {
 		}
 		stick(&v.Volumes[0])
 		stick(&v.Volumes[1])
-		if steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}, never).Steps; len(steps) != 1 || steps[0].Volume != 3 {
+		if steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}).Steps; len(steps) != 1 || steps[0].Volume != 3 {
 			t.Errorf("%s: %+v", name, steps)
 		}
 	}
@@ -384,7 +382,7 @@ func TestAConversionBeginsWithItsCause(t *testing.T) {
 		ns := coders("x/r/a", "x/r/b", "x/r/c")
 		v := placement.View{Nodes: ns, Volumes: []placement.Volume{quiet(ns, 1)}}
 		v.Volumes[0].Entry.Form = form
-		steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}, never).Steps
+		steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}).Steps
 		if len(steps) != 1 || steps[0].Reason != want+"; it goes into 4+2 shards on 3 nodes" {
 			t.Errorf("%+v, want %q", steps, want)
 		}

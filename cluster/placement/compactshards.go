@@ -19,8 +19,10 @@ type Rewrite struct {
 	// Damaged says that its shards cannot be repaired. NeedsSpace says that it has to leave its
 	// shards, and that there may be no space to restore all of it first.
 	Damaged, NeedsSpace bool
-	// HasGarbage says that it has all its shards, and enough garbage for the GarbageRule.
+	// HasGarbage says that it has all its shards, and enough garbage for the GarbageRule, or for a store that is tight.
 	HasGarbage bool
+	// RunsAlone says that its copies take room which a tight store has only once.
+	RunsAlone bool
 	// MayNotFit says that a chosen copy seems to lack the space even for the live files.
 	MayNotFit   bool
 	PrimaryStep *Step  // makes one of the chosen copies the primary first; nil if one is
@@ -34,22 +36,23 @@ type Rewrite struct {
 // decoded, is due by code.Garbage, or has at least that share of garbage. The damaged ones come first, then those with
 // the most garbage. A rewrite that takes space waits until the volumes before it are in shards again.
 func PlanRewrites(v View, settings Settings, code CodeSettings, share float64) (out []Rewrite) {
-	var p *planner
-	hasQueue := sync.OnceValue(func() bool { return v.hasQueueForShards(code) })
+	p := newPlanner(v, settings)
+	hasQueue := sync.OnceValue(func() bool { return p.hasQueueForShards(code) })
 	for vol := range v.eachVolume {
 		if c := vol.Entry.Coding; c == nil || c.Stage == volume.CodingBegun || vol.Entry.Unsure {
 			continue
 		}
 		r := Rewrite{Volume: *vol, Damaged: vol.hasUnrepairableShards(), NeedsSpace: vol.needsRewriteForSpace(code.Garbage.Threshold)}
-		r.HasGarbage = code.Garbage.IsDue(vol) && !(vol.growsByRewrite() && hasQueue())
+		r.HasGarbage = (code.Garbage.IsDue(vol) || p.isWorthRecoding(vol, code)) && !(vol.growsByRewrite() && hasQueue())
 		if !r.Damaged && !r.NeedsSpace && !r.HasGarbage && (vol.GarbageShare() == 0 || vol.GarbageShare() < share) {
 			continue
 		}
-		if p == nil { // most calls need none
-			p = newPlanner(v, settings)
-		}
 		r.Waits = p.draftOf(vol).planRewrite(&r)
 		r.HasGarbage = r.HasGarbage && !r.MayNotFit && p.shardsNeedNothing(vol) && !vol.hasBadFiles()
+		if r.HasGarbage && vol.growsByRewrite() {
+			r.HasGarbage = p.leavesRoomForShards(vol, r.Order.Copies)
+			r.RunsAlone = !r.Damaged && p.uploadRoomFor(vol.Entry.Spec).isTight()
+		}
 		out = append(out, r)
 	}
 	urgency := func(r Rewrite) float64 {
@@ -89,10 +92,10 @@ func (vol *Volume) needsRewriteForSpace(threshold float64) bool {
 // minShardGarbage is the share of garbage below which no volume in shards is compacted by itself.
 const minShardGarbage = 1.0 / 3
 
-// isWorthARewriteForSpace reports whether a volume in shards has so much garbage that two whole copies of
+// isWorthARewriteForSpace reports whether a volume in shards has so much garbage that whole copies of
 // the rest take less than its shards.
 func (vol *Volume) isWorthARewriteForSpace(threshold float64) bool {
-	return threshold > 0 && vol.GarbageShare() >= max(minShardGarbage, threshold)
+	return threshold > 0 && vol.GarbageShare() >= max(minShardGarbage, threshold) && !vol.growsByRewrite()
 }
 
 // planRewrite plans the compaction of a volume in shards into ordinary copies. It fills in r

@@ -39,14 +39,27 @@ func (s *candidate) roomFor(disk volume.DiskType, upload int64) int64 {
 }
 
 // fitsRebuild reports whether s has room for n more bytes of the volume. They may fill its disk, which stops uploads, only
-// if the volume can bear no further loss, or an operator empties another disk.
+// if the volume can bear no further loss, an operator empties another disk, or each node needs one of its shards.
+// Even then they leave the room to put a volume into shards, by which a full store frees itself.
 func (d *draft) fitsRebuild(s *candidate, n int64) bool {
-	upload := d.vol.size()
+	size, disk, isCoded := d.vol.size(), d.diskTypeOf(s, &d.next), d.settings.putsIntoShards(d.next.Spec)
 	isDrained := func(h volume.Holder) bool { return d.beingDrained(d.vol, h) }
-	if d.bearableLosses(d.vol) == 0 || slices.ContainsFunc(d.vol.Entry.InSync, isDrained) {
-		upload = 0
+	mayFill := d.bearableLosses(d.vol) == 0 || slices.ContainsFunc(d.vol.Entry.InSync, isDrained) || d.needsEveryNode()
+	switch {
+	case mayFill && isCoded:
+		return s.roomFor(disk, 0) >= n+size/2
+	case mayFill:
+		return s.roomFor(disk, 0) >= n
+	case isCoded && d.next.Coding == nil && d.next.State == volume.StateFull: // of this copy, only a shard will stay
+		return s.roomFor(disk, size) >= n/4
 	}
-	return s.roomFor(d.diskTypeOf(s, &d.next), upload) >= n
+	return s.roomFor(disk, size) >= n
+}
+
+// needsEveryNode reports whether the shards of the volume can lie on no fewer nodes than take copies.
+func (d *draft) needsEveryNode() bool {
+	nodes := slices.DeleteFunc(slices.Clone(d.all), func(s *candidate) bool { return !s.acceptsCopies() })
+	return d.next.Coding != nil && len(nodes) <= d.vol.NodesNeeded()
 }
 
 // bearableLosses returns how many more of its nodes vol can lose, whichever they are.

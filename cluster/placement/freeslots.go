@@ -33,27 +33,6 @@ func (p *planner) shouldReopen(vol *Volume) bool {
 		r.Size <= p.sizeLimit(vol)/4*3 && vol.farFromExpiry() && p.spaceForNewFiles(vol) == spaceAvailable
 }
 
-// maxReopened is how many volumes of a kind may be open before compacted ones go back into shards instead.
-const maxReopened = 12
-
-// goesIntoShardsInstead reports whether enough volumes like vol are open, and vol is worth putting into shards as it is.
-func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
-	spec := vol.Entry.Spec
-	hasEnoughOpen := p.settings.AllIntoShards && p.open[spec] >= maxReopened
-	return hasEnoughOpen && spec.TTL.IsZero() && spec.Placement.Copies() > 1 && vol.size() >= p.sizeLimit(vol)/smallVolumeDivisor
-}
-
-func (p *planner) countOpenVolumes(v View) {
-	for kind, d := range v.Resting.demands() {
-		p.open[kind.spec] += len(d.open)
-	}
-	for vol := range v.eachVolume {
-		if !vol.atRest && vol.Entry.State == volume.StateOpen {
-			p.open[vol.Entry.Spec]++
-		}
-	}
-}
-
 func (vol *Volume) isEmptyCopy(h volume.Holder) bool {
 	r := vol.exactReport(h)
 	return r != nil && !vol.isBad(h) && r.Size == superBlockSize && r.Generation == vol.Entry.Generation

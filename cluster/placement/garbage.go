@@ -2,9 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"slices"
-
-	"weedd/volume"
 )
 
 // A compaction writes all the live files of a volume again. So it waits while the disks have room to spare: much of
@@ -87,34 +84,8 @@ func (r GarbageRule) IsDue(vol *Volume) bool {
 	return vol.GarbageShare() >= from
 }
 
-// Freeable returns for each directory the bytes that compactions would free there if it became short of space now.
-func Freeable(v View, threshold float64) map[Location]int64 {
-	c, freeable := newCandidates(View{Nodes: v.Nodes}), map[Location]int64{}
-	for vol := range v.eachVolume {
-		isWorth := threshold > 0 && vol.GarbageShare() >= threshold/shortThresholdDivisor
-		if vol.Entry.Coding != nil {
-			isWorth = vol.isWorthARewriteForSpace(threshold)
-		}
-		if !isWorth || c.obstacleToCompaction(vol).Why != "" {
-			continue
-		}
-		for _, held := range vol.Copies {
-			freeable[Location{Node: held.Node, Dir: held.Report.Dir}] += int64(vol.GarbageShare() * float64(held.Report.OnDisk()))
-		}
-	}
-	return freeable
-}
-
 // growsByRewrite reports whether the whole copies of the live files of vol take more space than its shards.
 func (vol *Volume) growsByRewrite() bool {
 	e := vol.Entry
 	return (1-vol.GarbageShare())*float64(e.Spec.Placement.Copies()*e.Coding.Data) > float64(e.Coding.Data+e.Coding.Parity)
-}
-
-// hasQueueForShards reports whether some volume is on its way into shards, or is about to be.
-func (v *View) hasQueueForShards(code CodeSettings) bool {
-	return slices.ContainsFunc(v.Volumes, func(vol Volume) bool {
-		e := vol.Entry
-		return vol.isConverting() || e.Coding == nil && e.State == volume.StateFull && vol.mayConvert(code) && vol.WhyNeverInShards(code) == ""
-	})
 }

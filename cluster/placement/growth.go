@@ -26,8 +26,8 @@ type demand struct {
 // all its copies, one may be added. If nodes are down, one that can be written will do. At most half of the free slots
 // are taken, so that one collection does not starve the next. S3 may get more; see route.
 func PlanGrowth(v View, settings Settings) []GrowRequest {
-	settings = settings.WithDefaults()
-	c := newCandidates(v)
+	p := newPlanner(v, settings)
+	c, settings := p.candidates, p.settings
 	demands := restingDemands(v)
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
@@ -42,7 +42,8 @@ func PlanGrowth(v View, settings Settings) []GrowRequest {
 	}
 	var out []GrowRequest
 	for spec, d := range demands {
-		if n := max(c.volumesToCreate(spec, *d, settings), c.missingRoutes(v, spec, *d, settings)); n > 0 {
+		wanted := max(c.volumesToCreate(spec, *d, settings), c.missingRoutes(v, spec, *d, settings))
+		if n := min(wanted, p.allowedGrowth(spec, *d)); n > 0 {
 			out = append(out, GrowRequest{Spec: spec, Count: n})
 		}
 	}

@@ -12,6 +12,7 @@ package placement
 import (
 	"cmp"
 	"hash/fnv"
+	"slices"
 	"time"
 
 	"weedd/cluster/catalog"
@@ -126,14 +127,15 @@ type Stray struct {
 
 // Settings are the operator's limits and timeouts. The zero value means the defaults.
 type Settings struct {
-	VolumeLimit   int64         // bytes of .dat beyond which a volume is full; default 30 GiB
-	RepairAfter   time.Duration // how long a holder may be down before its copy is rebuilt elsewhere; default 10 min
-	NewTimeout    time.Duration // how long a holder of a new volume may be down, or not ready, before the volume is abandoned; default 2 s
-	RepairCopies  int           // how many copies one node may rebuild at a time; default 4
-	NoAdopt       bool          // master.adopt is false: SeaweedFS's files are served, but not adopted
-	AdoptWait     time.Duration // how long copies of a foreign volume on other nodes are waited for; default 5 s
-	AllIntoShards bool          // volumes go into shards by themselves once they are full
-	Grow          [4]int        // how many writable volumes of one spec to keep, for 1, 2, 3 and more copies; default 7, 6, 3, 1
+	VolumeLimit  int64         // bytes of .dat beyond which a volume is full; default 30 GiB
+	RepairAfter  time.Duration // how long a holder may be down before its copy is rebuilt elsewhere; default 10 min
+	NewTimeout   time.Duration // how long a holder of a new volume may be down, or not ready, before the volume is abandoned; default 2 s
+	RepairCopies int           // how many copies one node may rebuild at a time; default 4
+	NoAdopt      bool          // master.adopt is false: SeaweedFS's files are served, but not adopted
+	AdoptWait    time.Duration // how long copies of a foreign volume on other nodes are waited for; default 5 s
+	IntoShards   bool          // volumes go into shards by themselves once they are full
+	Collections  []string      // with IntoShards: only those of these collections; nil: all
+	Grow         [4]int        // how many writable volumes of one spec to keep, for 1, 2, 3 and more copies; default 7, 6, 3, 1
 }
 
 // WithDefaults fills in what is zero.
@@ -147,6 +149,11 @@ func (s Settings) WithDefaults() Settings {
 		s.Grow[i] = cmp.Or(s.Grow[i], n)
 	}
 	return s
+}
+
+// putsIntoShards reports whether the full volumes of spec go into shards by themselves.
+func (s Settings) putsIntoShards(spec volume.Spec) bool {
+	return s.IntoShards && savesByShards(spec) && (len(s.Collections) == 0 || slices.Contains(s.Collections, spec.Collection))
 }
 
 func (s Settings) writableTarget(spec volume.Spec) int {
@@ -173,6 +180,8 @@ type GrowRequest struct {
 	TwoCopies bool `json:"two_copies,omitempty"`
 	// ThreeCopies, with TwoCopies, asks for a third in the same way.
 	ThreeCopies bool `json:"three_copies,omitempty"`
+	// Insists, with TwoCopies, says that the upload fails without them. So it is told if room is coming, and goes on waiting.
+	Insists bool `json:"insists,omitempty"`
 }
 
 // lacksCopies reports whether e has fewer copies in sync than TwoCopies and ThreeCopies ask for.

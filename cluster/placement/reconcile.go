@@ -111,24 +111,28 @@ type planner struct {
 	strays       map[volume.ID][]Stray
 	waived       []volume.NodeID
 	specHasSpace map[volume.Spec]bool // see specsWithSpace
-	open         map[volume.Spec]int  // counts the open volumes, if Settings.AllIntoShards is set
+	open         map[volume.Spec]int  // see countOpenVolumes; filled if Settings.IntoShards is set
 	unreported   []volume.NodeID      // nodes that some volume names, that are not waived, and that have not reported everything
 	awaited      []volume.NodeID      // see awaitedNodes
+
+	view        View
+	sheddable   map[Location]int64         // filled by shardRoomOn
+	uploadRooms map[volume.Spec]uploadRoom // filled by uploadRoomFor
 }
 
 // newPlanner prepares the decisions about v. It leaves out the strays from before a restore of their volume. The
 // nodes that have yet to report matter only to a volume that is unsure: a recovery of the masters may have lost
 // its newest decisions.
 func newPlanner(v View, settings Settings) *planner {
-	p := &planner{candidates: newCandidates(v), settings: settings.WithDefaults(), strays: map[volume.ID][]Stray{}, waived: v.Waived}
+	p := &planner{candidates: newCandidates(v), settings: settings.WithDefaults(), strays: map[volume.ID][]Stray{}, waived: v.Waived, view: v}
 	for _, s := range v.Strays {
 		if !s.EarlierLife {
 			p.strays[s.Report.Volume] = append(p.strays[s.Report.Volume], s)
 		}
 	}
 	p.specHasSpace, p.open = p.specsWithSpace(v), map[volume.Spec]int{}
-	if p.settings.AllIntoShards {
-		p.countOpenVolumes(v)
+	if p.settings.IntoShards {
+		p.open = countOpenVolumes(v)
 	}
 	if slices.ContainsFunc(v.Volumes, func(vol Volume) bool { return !vol.atRest && vol.Entry.Unsure }) {
 		p.unreported = p.unreportedNodes(v)

@@ -41,10 +41,11 @@ type restingKind struct {
 
 // restingDemand sums up the resting volumes of one kind.
 type restingDemand struct {
-	volumes int
-	open    map[volume.ID]*volume.Entry // all are complete, and on disks with spare space
-	bytes   int64
-	files   uint64
+	volumes     int
+	open        map[volume.ID]*volume.Entry // all are complete, and on disks with spare space
+	withoutRoom int                         // volumes in volume.StateNoRoom
+	bytes       int64
+	files       uint64
 }
 
 // Absorb adds the volumes of v that are at rest to r, and marks them in v.Volumes. It returns a view that has
@@ -124,6 +125,8 @@ func (d *restingDemand) count(vol *Volume, n int) {
 		d.files += uint64(n) * r.Files // wraps round for -1
 	}
 	switch {
+	case e.State == volume.StateNoRoom:
+		d.withoutRoom += n
 	case e.State != volume.StateOpen:
 	case n > 0:
 		d.open[e.Volume] = e

@@ -21,7 +21,7 @@ func (p *restorePlanner) goesIntoShards(spec volume.Spec, r volume.Restoring) bo
 	}
 	return slices.ContainsFunc(p.req.Code.shardSchemes(), func(l shardLayout) bool {
 		l.nodes = nodes
-		l.distribute(spec.Placement)
+		l.distribute(spec.Placement, nil, 0)
 		return l.savesSpace(&volume.Entry{Spec: spec}, r.Log.End) && l.survivesLosses(spec.Placement, 0)
 	})
 }

@@ -15,90 +15,117 @@ import (
 // shardLayout is the distribution of shards over nodes.
 type shardLayout struct {
 	data, parity int
+	block        int64 // see CodeSettings.ShardBlock
 	nodes        []*candidate
 	parts        []uint32 // by node
 }
 
 // chooseShardLayout chooses how many shards a volume gets and on which nodes, or says why there is no layout.
-// It takes the first scheme that saves space and that placeShards can place.
-func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayout, why string) {
+// It takes the first scheme that saves space and that placeShards can place. A later scheme takes more space for good, so
+// it waits if the first lacks only room that other work may free.
+func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayout, blocker noConversion) {
 	e, size := vol.Entry, vol.reportFrom(vol.Entry.Primary).Committed
+	rooms, unlimited := map[*candidate]shardRoom{}, map[*candidate]shardRoom{}
+	for _, s := range p.all {
+		isEligible := volume.HasNode(e.InSync, s.ID) || s.acceptsCopies() && p.suitsShards(s, e)
+		if room, ok := p.shardRoomOn(s, vol, code); ok && isEligible {
+			rooms[s], unlimited[s] = room, shardRoom{now: math.MaxInt64}
+		}
+	}
+	why := "it is so small that shards would not save space"
 	for _, scheme := range code.shardSchemes() {
 		if !scheme.savesSpace(e, size) {
 			continue
 		}
-		why = p.placeShards(&scheme, e, scheme.shardLength(size))
-		if why == "" {
-			return scheme, ""
+		if l, why = p.placeShards(scheme, vol, rooms); why == "" {
+			return l, noConversion{}
+		}
+		if !code.AwaitsRoom {
+			continue
+		}
+		if _, whyNever := p.placeShards(scheme, vol, unlimited); whyNever == "" {
+			return shardLayout{}, noConversion{why: "it waits for the room that other volumes are freeing", passing: true}
 		}
 	}
-	return shardLayout{}, why
+	return shardLayout{}, noConversion{why: why, tooFewNodes: true}
 }
 
+// shardSchemes lists the numbers of shards to try, the widest first.
 func (c CodeSettings) shardSchemes() []shardLayout {
-	if c.Narrows {
-		return []shardLayout{{data: 6, parity: 2}, {data: 4, parity: 2}, {data: 3, parity: 2}}
+	scheme := func(data, parity int) shardLayout {
+		return shardLayout{data: data, parity: parity, block: c.ShardBlock}
 	}
-	if c.Data > 0 {
-		return []shardLayout{{data: c.Data, parity: c.Parity}}
+	switch {
+	case c.Narrows:
+		return []shardLayout{scheme(6, 2), scheme(4, 2), scheme(3, 2)}
+	case c.Data > 0:
+		return []shardLayout{scheme(c.Data, c.Parity)}
 	}
-	return []shardLayout{{data: 10, parity: 4}, {data: 4, parity: 2}}
+	return []shardLayout{scheme(10, 4), scheme(4, 2)}
 }
 
 func (l shardLayout) shardLength(size int64) int64 {
-	return erasure.Layout{Data: l.data, Parity: l.parity, Size: size}.Length()
+	return erasure.Layout{Data: l.data, Parity: l.parity, Size: size, Small: l.block}.Length()
 }
 
 func (l shardLayout) savesSpace(e *volume.Entry, size int64) bool {
 	return l.shardLength(size)*int64(l.data+l.parity) < size*int64(e.Spec.Placement.Copies())
 }
 
-// placeShards chooses the nodes for the shards of volume e, and fills in l.nodes and l.parts, or returns why it cannot.
+// placeShards chooses among the nodes in rooms those for the shards of vol by the scheme l, or returns why it cannot.
 // The shards must fit, and survive the loss of as many hosts, racks and data centers as copies would. It begins with
 // the holders in sync and adds one node at a time, from the least used rack. It aims to survive the loss of one extra
 // host, because shards are on more hosts than copies, so two fail together more often. If the nodes or the shards run
-// out before that, it takes the first layout that was good enough.
-func (p *planner) placeShards(l *shardLayout, e *volume.Entry, shardLength int64) (why string) {
+// out before that, it takes the first layout that was good enough. In a pressed store it takes the last, which fills the disks
+// most evenly.
+func (p *planner) placeShards(l shardLayout, vol *Volume, rooms map[*candidate]shardRoom) (best shardLayout, why string) {
+	e, isPressed := vol.Entry, p.isPressed(vol)
+	shardLength := l.shardLength(vol.reportFrom(e.Primary).Committed)
 	for _, h := range e.InSync {
 		l.nodes = append(l.nodes, p.byID[h.Node])
 	}
-	var others []*candidate
-	for _, s := range p.all {
-		if !slices.Contains(l.nodes, s) && p.mayHoldShards(s, e) && s.joining < p.settings.RepairCopies {
-			others = append(others, s)
+	others := slices.DeleteFunc(slices.Clone(p.all), func(s *candidate) bool { return slices.Contains(l.nodes, s) || rooms[s].now < shardLength })
+	betterNext := func(a, b *candidate) int {
+		roomier := 0
+		if isPressed {
+			roomier = cmp.Compare(rooms[b].later, rooms[a].later)
 		}
+		return cmp.Or(cmp.Compare(l.nodesInRack(a), l.nodesInRack(b)), roomier, cmp.Compare(a.copies, b.copies), breakTie(e.Volume, a.ID, b.ID))
 	}
 	const noExtraHost, oneExtraHost = 0, 1
-	var best *shardLayout
 	for {
-		l.distribute(e.Spec.Placement)
+		l.distribute(e.Spec.Placement, rooms, shardLength)
 		survivesExtra := l.survivesLosses(e.Spec.Placement, oneExtraHost)
-		tooFull := slices.IndexFunc(l.nodes, func(s *candidate) bool {
-			return !s.hasFreeBytes(p.diskTypeOf(s, e), int64(l.maxShardsPerNode())*shardLength)
-		})
-		switch {
+		switch tooFull := l.findTooFull(rooms, shardLength); {
 		case !l.survivesLosses(e.Spec.Placement, noExtraHost):
 			why = l.whyTooFewNodes(e.Spec.Placement, p)
 		case tooFull >= 0:
-			why = fmt.Sprintf("node %s has too little free space for %d shards of %d bytes", l.nodes[tooFull].ID, l.maxShardsPerNode(), shardLength)
-		case best == nil || survivesExtra:
-			best = &shardLayout{data: l.data, parity: l.parity, nodes: slices.Clone(l.nodes), parts: l.parts}
+			why = fmt.Sprintf("node %s has too little free space for %s of %d bytes", l.nodes[tooFull].ID, volume.Count(bits.OnesCount32(l.parts[tooFull]), "shard"), shardLength)
+		case best.nodes == nil || survivesExtra || isPressed:
+			best = shardLayout{data: l.data, parity: l.parity, nodes: slices.Clone(l.nodes), parts: l.parts}
 		}
 		cannotGrow := len(others) == 0 || len(l.nodes) == l.data+l.parity
-		if cannotGrow || best != nil && survivesExtra {
+		if cannotGrow || best.nodes != nil && survivesExtra {
 			break
 		}
-		next := slices.MinFunc(others, func(a, b *candidate) int {
-			return cmp.Or(cmp.Compare(l.nodesInRack(a), l.nodesInRack(b)), cmp.Compare(a.copies, b.copies), breakTie(e.Volume, a.ID, b.ID))
-		})
+		next := slices.MinFunc(others, betterNext)
 		l.nodes = append(l.nodes, next)
 		others = slices.DeleteFunc(others, func(s *candidate) bool { return s == next })
 	}
-	if best == nil {
-		return why
+	if best.nodes == nil {
+		return best, why
 	}
-	*l = *best
-	return ""
+	return best, ""
+}
+
+// findTooFull returns the index of a node whose shards do not fit, or -1.
+func (l *shardLayout) findTooFull(rooms map[*candidate]shardRoom, shardLength int64) int {
+	for i, s := range l.nodes {
+		if rooms[s].now < int64(bits.OnesCount32(l.parts[i]))*shardLength {
+			return i
+		}
+	}
+	return -1
 }
 
 // mayHoldShards reports whether a new copy with shards of e may be on s. Shards stay where copies
@@ -142,36 +169,40 @@ func (l *shardLayout) nodesInRack(s *candidate) (n int) {
 }
 
 // distribute gives each shard to the node with the fewest shards. If data centers or racks may be
-// lost, it chooses those with the fewest shards first.
-func (l *shardLayout) distribute(p volume.Placement) {
+// lost, it chooses those with the fewest shards first. Of equal nodes that have a shard already, the roomiest gets another.
+//
+// The parity shards are given first, and so go to the whole copies. Those read the volume in any case, while a node
+// that fetches a parity shard makes its source read all of it again.
+func (l *shardLayout) distribute(p volume.Placement, rooms map[*candidate]shardRoom, shardLength int64) {
 	otherDCs, otherRacks, _ := p.Digits()
 	l.parts = make([]uint32, len(l.nodes))
 	dcs, racks := map[string]int{}, map[zone]int{}
-	for shard := range l.data + l.parity {
-		best, least := 0, [3]int{math.MaxInt}
-		for i, s := range l.nodes {
-			load := [3]int{0, 0, bits.OnesCount32(l.parts[i])} // shards in its data center, in its rack, on the node
-			if otherDCs > 0 {
-				load[0] = dcs[s.DataCenter]
-			}
-			if otherDCs+otherRacks > 0 {
-				load[1] = racks[s.zone()]
-			}
-			if slices.Compare(load[:], least[:]) < 0 {
-				best, least = i, load
+	compare := func(i, j int) int {
+		a, b, has := l.nodes[i], l.nodes[j], bits.OnesCount32(l.parts[i])
+		byDC, byRack, byRoom := 0, 0, 0
+		if otherDCs > 0 {
+			byDC = cmp.Compare(dcs[a.DataCenter], dcs[b.DataCenter])
+		}
+		if otherDCs+otherRacks > 0 {
+			byRack = cmp.Compare(racks[a.zone()], racks[b.zone()])
+		}
+		if needs := int64(has+1) * shardLength; has > 0 {
+			byRoom = cmp.Or(falseFirst(rooms[a].now < needs, rooms[b].now < needs), cmp.Compare(rooms[b].later, rooms[a].later))
+		}
+		return cmp.Or(byDC, byRack, cmp.Compare(has, bits.OnesCount32(l.parts[j])), byRoom)
+	}
+	shards := l.data + l.parity
+	for n := range shards {
+		best := 0
+		for i := range l.nodes {
+			if compare(i, best) < 0 {
+				best = i
 			}
 		}
-		l.parts[best] |= 1 << shard
+		l.parts[best] |= 1 << ((l.data + n) % shards)
 		dcs[l.nodes[best].DataCenter]++
 		racks[l.nodes[best].zone()]++
 	}
-}
-
-func (l *shardLayout) maxShardsPerNode() (n int) {
-	for _, part := range l.parts {
-		n = max(n, bits.OnesCount32(part))
-	}
-	return n
 }
 
 // survivesLosses reports whether the shards survive the loss of as many data centers, racks and

@@ -78,7 +78,7 @@ func TestDecodingDoesNotWaitForANodeThatIsDownAndDrained(t *testing.T) {
 	t.Parallel()
 	w, _ := codedOnThree(t)
 	w.setForm(volume.FormPlain)
-	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code).Steps[0]
 	w.propose(s.Reason, *s.Change)
 	e := w.entry()
 	chosen := e.InSync[slices.IndexFunc(e.InSync, func(h volume.Holder) bool { return h.Node != e.Primary && slices.Contains(e.Coding.Whole, h.Copy) })]
@@ -103,7 +103,7 @@ func TestARequestForShardsOutlivesAReversalWhoseCausePasses(t *testing.T) {
 			w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c")
 			w.setForm(volume.FormShards)
 			w.obey()
-			s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
+			s := placement.PlanConversions(w.view(), placement.Settings{}, w.code).Steps[0]
 			w.propose(s.Reason, *s.Change)
 			w.obey()
 			joining := w.entry().Joining[0]

@@ -221,7 +221,7 @@ func (w *world) round() bool {
 	v := w.view()
 	steps := placement.Reconcile(v, placement.Settings{})
 	if len(steps) == 0 {
-		steps = placement.PlanConversions(v, placement.Settings{}, w.code, never).Steps
+		steps = placement.PlanConversions(v, placement.Settings{}, w.code).Steps
 	}
 	for _, s := range steps {
 		w.propose(s.Reason, *s.Change)
@@ -384,7 +384,7 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			if !strings.Contains(strings.Join(x.Waits, "; "), "no node can take the shards") {
 				w.fail("it waits for %q", x.Waits)
 			}
-			if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never); r.Stuck != 1 || !strings.Contains(r.WhyStuck, "volume 1: no node can take the shards") {
+			if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code); r.Stuck != 1 || !strings.Contains(r.WhyStuck, "volume 1: no node can take the shards") {
 				w.fail("%d are stuck: %q", r.Stuck, r.WhyStuck)
 			}
 			w.add("x/r/d")
@@ -396,7 +396,7 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			for _, h := range w.entry().InSync[1:] {
 				w.away(h.Node, time.Hour)
 			}
-			if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never); r.Stuck != 0 {
+			if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code); r.Stuck != 0 {
 				w.fail("it says %q", r.WhyStuck)
 			}
 		},
@@ -742,7 +742,7 @@ func TestLostShardsAreNotRebuiltOnTheWayBackToCopies(t *testing.T) {
 	t.Parallel()
 	w, _ := codedOnThree(t)
 	w.setForm(volume.FormPlain)
-	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code).Steps[0]
 	w.propose(s.Reason, *s.Change)
 	e := w.entry()
 	spare := e.InSync[slices.IndexFunc(e.InSync, func(h volume.Holder) bool { return !slices.Contains(e.Coding.Whole, h.Copy) })]
@@ -771,7 +771,7 @@ func TestAVolumeThatCannotBeRestoredWithItsGarbageIsRewritten(t *testing.T) {
 		return len(r) == 1 && r[0].NeedsSpace
 	}
 	w.setForm(volume.FormPlain)
-	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code).Steps[0]
 	w.propose(s.Reason, *s.Change)
 	if pressed(worldSize / 10) {
 		t.Error("it is rewritten though nothing has failed")
@@ -819,7 +819,7 @@ func TestTheLastCopyGetsAnotherIfItCannotMakeItsShards(t *testing.T) {
 	w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c")
 	w.want("plain on 2")
 	w.setForm(volume.FormShards)
-	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code).Steps[0]
 	w.propose(s.Reason, *s.Change)
 	last := holderOn(w, w.entry().Primary)
 	other := w.entry().InSync[1-slices.Index(w.entry().InSync, last)]
@@ -851,7 +851,7 @@ func TestShardsThatTooFewNodesWouldKeepAreReportedAsStuck(t *testing.T) {
 	if !slices.Contains(w.entry().InSync, drained) {
 		w.fail("the living holder was dropped in place of the dead one")
 	}
-	if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never); r.Stuck != 1 {
+	if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code); r.Stuck != 1 {
 		w.fail("%d volumes are stuck: %q", r.Stuck, r.WhyStuck)
 	}
 	w.node(drained.Node).Drain.Node = false

@@ -71,6 +71,9 @@ func (p *planner) shardsToRebuild(vol *Volume) (copies int, bytes int64) {
 }
 
 func (vol *Volume) shardLength() (length int64) {
+	if c := vol.Entry.Coding; c != nil && c.Stage == volume.CodingBegun { // no copy may have reported shards yet
+		length = c.End / int64(c.Data)
+	}
 	for _, c := range vol.Copies {
 		length = max(length, c.Report.Shards.Length)
 	}

@@ -167,7 +167,7 @@ func TestGarbageIsCompactedStraightFromWholeShards(t *testing.T) {
 		if why, _ := placement.WhyNotConverted(v, placement.Settings{}, code, 1); why != "it is in shards" {
 			t.Errorf("%s: it is to be decoded: %q", name, why)
 		}
-		if freed := placement.Freeable(v, 0.3)[placement.Location{Node: "a", Dir: "/d"}]; (freed == 3*gib) != v.Nodes[5].Alive {
+		if freed := placement.NewProspect(v, placement.Settings{}, code).Freeable[placement.Location{Node: "a", Dir: "/d"}]; (freed == 3*gib) != v.Nodes[5].Alive {
 			t.Errorf("%s: %d bytes can be freed", name, freed)
 		}
 	}
@@ -179,7 +179,7 @@ func TestDeletionsKeepNoVolumeOutOfShards(t *testing.T) {
 		v := host(500, 500, 500)
 		vol := store(&v, 1, "ab", 0.1)
 		vol.SinceLastWrite, vol.DeletingFor = time.Second, deleting
-		if steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}, never).Steps; len(steps) != want {
+		if steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}).Steps; len(steps) != want {
 			t.Errorf("after deletions for %v: %+v", deleting, steps)
 		}
 	}
@@ -197,7 +197,7 @@ func TestOnlySoManyCompactedVolumesOpenAgain(t *testing.T) {
 	}
 	v.Volumes[0].Entry.State = volume.StateOpen
 	v.Volumes[13].Copies[0].Report.Size = 8 // an emptied one opens in any case
-	if steps := placement.Reconcile(v, placement.Settings{AllIntoShards: true}); len(steps) != 12 {
+	if steps := placement.Reconcile(v, placement.Settings{IntoShards: true}); len(steps) != 12 {
 		t.Errorf("%+v", steps)
 	}
 }
@@ -262,7 +262,7 @@ func TestAHostThatSurvivesTwoTakesTheWidestShardsThatFit(t *testing.T) {
 		v := host(slices.Repeat([]uint64{500}, disks)...)
 		store(&v, 2, "abc", 0).SinceLastWrite = time.Hour
 		got := 0
-		for _, s := range placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour, Narrows: true}, never).Steps {
+		for _, s := range placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour, Narrows: true}).Steps {
 			got = s.Change.Next.Coding.Data
 		}
 		if got != want {

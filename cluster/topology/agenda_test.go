@@ -263,11 +263,11 @@ func (w *world) plans(v placement.View) map[string]any {
 
 // surveyPlans is plans with those that need all volumes.
 func (w *world) surveyPlans(v placement.View) map[string]any {
-	out, never := w.plans(v), func(volume.ID) bool { return false }
+	out := w.plans(v)
 	code := placement.CodeSettings{Garbage: placement.GarbageRule{Threshold: 0.3}}
 	out["PlanBalance"], out["PendingWork"] = placement.PlanBalance(v, settings), fmt.Sprint(placement.PendingWork(v, settings))
-	out["BalancePrimaries"] = fmt.Sprint(placement.BalancePrimaries(v, settings, never))
-	out["PlanConversions"], out["Conversions"] = placement.PlanConversions(v, settings, code, never), placement.Conversions(v, settings, code)
+	out["BalancePrimaries"] = fmt.Sprint(placement.BalancePrimaries(v, settings, func(volume.ID) bool { return false }))
+	out["PlanConversions"], out["Conversions"] = placement.PlanConversions(v, settings, code), placement.Conversions(v, settings, code)
 	return out
 }
 
@@ -457,7 +457,7 @@ func BenchmarkAHundredHosts(b *testing.B) {
 		placement.PlanRewrites(v, settings, placement.CodeSettings{Garbage: placement.GarbageRule{Threshold: 0.3}}, 1)
 	})
 	run("conversions", func() {
-		placement.PlanConversions(v, settings, placement.CodeSettings{}, func(volume.ID) bool { return false })
+		placement.PlanConversions(v, settings, placement.CodeSettings{})
 		placement.Conversions(v, settings, placement.CodeSettings{})
 	})
 	run("balance", func() { placement.PlanBalance(v, settings) })

@@ -161,7 +161,7 @@ func (c Collection) Space(ctx context.Context) (s Space) {
 			if d.Disk == spec.Disk && !sharesDevice {
 				counted[d.Device] = true
 				s.All += int64(d.AllB) / int64(spec.Placement.Copies())
-				s.Free += int64(d.FreeB) / int64(spec.Placement.Copies())
+				s.Free += max(int64(d.FreeB)-int64(d.MinFreeB+d.KeptB), 0) / int64(spec.Placement.Copies())
 			}
 		}
 	}

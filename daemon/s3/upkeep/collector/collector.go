@@ -49,7 +49,7 @@ type Volumes interface {
 
 // Space is what the disks of a cluster have for blobs.
 type Space struct {
-	All, Free   int64 // bytes, divided by the number of copies
+	All, Free   int64 // bytes, divided by the number of copies; Free leaves out the reserves
 	HasFullDisk bool
 }
 

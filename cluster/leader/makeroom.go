@@ -1,0 +1,166 @@
+package leader
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+const uploadsSlowed problemType = "uploads-slowed"
+
+const (
+	// Uploads are paced so that they would fill the room that is left in the time of stepsAhead conversions or compactions.
+	// So they go as fast as room is freed, and never find the disks full. A step counts as minStep at least.
+	stepsAhead = 2
+	minStep    = time.Second
+	// paceMemory is how long a master's request for the pace counts.
+	paceMemory = 3 * time.Second
+)
+
+// roomMaker follows the work that frees room on pressed disks, and sets the pace of uploads by it. Safe for concurrent use.
+type roomMaker struct {
+	mu          sync.Mutex
+	work        placement.RoomWork      // at the last survey
+	startedAt   map[volume.ID]time.Time // of the steps that are running
+	ranAt       time.Time               // when one last was
+	lastStep    time.Duration           // what the last one took
+	rewriteGain int64                   // of the last rewrite, until the work ends or the store has room
+	rate        int64                   // of all masters together; 0 is no limit
+	askedAt     map[volume.NodeID]time.Time
+	slowedAt    time.Time // when a master last said that uploads had waited
+}
+
+// surveyRoom finds out what frees room, and closes the open volumes that are to go into shards.
+func (t *term) surveyRoom(view placement.View, now time.Time) {
+	deleted := func() int64 {
+		if objects, areRemoved := t.deletedObjects(t.opt.S3()); areRemoved {
+			return objects.GarbageBytes
+		}
+		return 0
+	}
+	work := placement.PlanRoom(view, t.opt.Placement, t.automaticCoding(now), deleted)
+	t.roomMaker.update(work, now)
+	if len(work.Close) > 0 {
+		t.proposeSteps(work.Close)
+	}
+	if work.IsComing() {
+		t.cadence.requestSurvey()
+	}
+}
+
+func (r *roomMaker) update(work placement.RoomWork, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.work = work
+	step := r.timeStepsLocked(now)
+	if work.RewriteGain > 0 || !work.IsTight {
+		r.rewriteGain = work.RewriteGain
+	}
+	allowed := work.UploadRoom
+	if r.rewriteGain > 0 {
+		allowed = min(allowed, r.rewriteGain)
+	}
+	r.rate = 0
+	if work.IsComing() {
+		r.rate = max(int64(float64(allowed)/(stepsAhead*step.Seconds())), 1)
+	}
+}
+
+// timeStepsLocked notes which steps have begun and ended, and returns how long one is expected to take. That is as long as
+// the last one, or longer if one that runs has taken longer already.
+func (r *roomMaker) timeStepsLocked(now time.Time) time.Duration {
+	running, longest := map[volume.ID]time.Time{}, time.Duration(0)
+	for _, id := range r.work.Running {
+		began, ok := r.startedAt[id]
+		if !ok {
+			began = now
+		}
+		running[id], longest, r.ranAt = began, max(longest, now.Sub(began)), now
+	}
+	for id, began := range r.startedAt {
+		if _, goesOn := running[id]; !goesOn {
+			r.lastStep = now.Sub(began)
+		}
+	}
+	r.startedAt = running
+	return max(r.lastStep, longest, minStep)
+}
+
+func (r *roomMaker) current() placement.RoomWork {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.work
+}
+
+// hasLatelyRun reports whether a step runs, or has ended so lately that the room which it freed may not be reported yet.
+func (r *roomMaker) hasLatelyRun(now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return now.Sub(r.ranAt) < forecastLag
+}
+
+// isUrgent returns volume.Orders.Pressed.
+func (r *roomMaker) isUrgent(now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.work.Codes || r.rewriteGain > 0 || r.slowsLocked(now)
+}
+
+func (r *roomMaker) slowsLocked(now time.Time) bool {
+	return r.rate > 0 && now.Sub(r.slowedAt) < paceMemory
+}
+
+// Pace returns how fast the master that asks may take uploads. Those that have lately asked get equal shares.
+func (l *Leader) Pace(ctx context.Context, req cluster.PaceRequest) (cluster.Pace, error) {
+	t, err := l.readyTerm(ctx)
+	if err != nil {
+		return cluster.Pace{}, err
+	}
+	return t.roomMaker.paceFor(req, time.Now()), nil
+}
+
+func (r *roomMaker) paceFor(req cluster.PaceRequest, now time.Time) cluster.Pace {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.askedAt, func(_ volume.NodeID, at time.Time) bool { return now.Sub(at) > paceMemory })
+	r.askedAt[req.From] = now
+	if req.Slowed {
+		r.slowedAt = now
+	}
+	if r.rate == 0 {
+		return cluster.Pace{}
+	}
+	return cluster.Pace{Rate: max(r.rate/int64(len(r.askedAt)), 1), Disk: r.work.Disk}
+}
+
+// problems says that uploads are slowed, if they are.
+func (r *roomMaker) problems(now time.Time) []cluster.ViewProblem {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.slowsLocked(now) {
+		return nil
+	}
+	p := infoProblem(uploadsSlowed, "uploads are slowed until the disks have room: %s", describeRoomWork(r.work))
+	return []cluster.ViewProblem{withFirstStep(p, "nothing is needed; uploads go on as fast as room is freed")}
+}
+
+func describeRoomWork(work placement.RoomWork) string {
+	if work.Codes {
+		return "volumes are going into shards, which take less room"
+	}
+	return "compactions are freeing deleted data"
+}
+
+// lendingNodes returns the nodes whose room for a compaction is taken by shards, as a set.
+func (r *roomMaker) lendingNodes() map[volume.NodeID]bool {
+	nodes := map[volume.NodeID]bool{}
+	for _, node := range r.current().Lenders {
+		nodes[node] = true
+	}
+	return nodes
+}

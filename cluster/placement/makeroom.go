@@ -1,0 +1,299 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"weedd/volume"
+)
+
+// A store that is short of room frees it in this order, the cheapest first: it puts full volumes into shards, rewrites
+// volumes with garbage, closes open volumes so that they go into shards, and last rewrites volumes with little garbage.
+
+const (
+	// maxOpen is how many volumes of a spec that goes into shards may take new files, or wait for the room to do so.
+	maxOpen = 12
+	// maxOpenWhenTight is up to how many of them compacted volumes open again in a tight store.
+	maxOpenWhenTight = 4
+)
+
+// RoomWork is the work that frees room on pressed disks.
+type RoomWork struct {
+	Running []volume.ID // volumes that are being put into shards, or compacted
+	Codes   bool        // volumes are being put into shards, or are about to be
+	// Lenders are the nodes on which shards take the room that is kept for a compaction.
+	Lenders []volume.NodeID
+	// Close has the steps that close open volumes, which then go into shards.
+	Close []Step
+
+	// UploadRoom is how many bytes of uploads fit now, on the disks of type Disk. It is set if IsComing.
+	UploadRoom int64
+	Disk       volume.DiskType
+	IsTight    bool
+	// RewriteGain is what uploads may take for each rewrite, if one is running whose copies will need shards at once.
+	RewriteGain int64
+	rewrites    bool // such a rewrite is due
+}
+
+// IsComing reports whether the work is about to free room.
+func (w RoomWork) IsComing() bool { return len(w.Running) > 0 || w.Codes || w.rewrites }
+
+// PlanRoom finds the work that frees room, and closes open volumes if there are too many, or nothing else frees room.
+// deletedBytes returns those of deleted objects, which are about to become garbage of their volumes.
+func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() int64) (w RoomWork) {
+	p := newPlanner(v, settings)
+	var leading *Volume // a volume of that work
+	for vol := range v.eachVolume {
+		if !p.isPressed(vol) {
+			continue
+		}
+		switch isCompacting := vol.anyReport(vol.Entry.InSync, func(r *volume.CopyReport) bool { return r.Compacting }); {
+		case isCompacting && p.hasLivePrimary(vol):
+			w.Running = append(w.Running, vol.Entry.Volume)
+			w.RewriteGain = max(w.RewriteGain, p.rewriteGain(vol))
+		case p.isBeingCoded(vol):
+			w.Running, w.Codes = append(w.Running, vol.Entry.Volume), true
+			w.Lenders = append(w.Lenders, p.lendersTo(vol)...)
+		case !w.Codes && p.isQueuedForShards(vol, code):
+			w.Codes = true
+		case !w.rewrites && p.isWorthRecoding(vol, code) && p.canRecode(vol):
+			w.rewrites = true
+		default:
+			continue
+		}
+		leading = cmp.Or(leading, vol)
+	}
+	for _, open := range p.openByKind(v, code) {
+		closed := p.closeSurplus(open, code)
+		if len(closed) == 0 && !w.IsComing() {
+			closed = p.closeForRoom(open, code, deletedBytes)
+			w.Codes, leading = len(closed) > 0, open[0]
+		}
+		w.Close = append(w.Close, closed...)
+	}
+	if w.IsComing() {
+		room := p.uploadRoomFor(leading.Entry.Spec)
+		w.UploadRoom, w.Disk, w.IsTight = room.bytes, leading.Entry.Spec.Disk, room.isTight()
+	}
+	return w
+}
+
+// isBeingCoded reports whether vol is making its shards, or its holders are about to shed their whole copies.
+func (p *planner) isBeingCoded(vol *Volume) bool {
+	switch e := vol.Entry; {
+	case e.Coding == nil || e.Coding.Stage == volume.CodingPlain:
+		return false
+	case e.Coding.Stage == volume.CodingBegun:
+		return !p.conversionHalted(vol)
+	}
+	return vol.anyReport(vol.Entry.InSync, func(r *volume.CopyReport) bool { return r.Whole > 0 }) && p.shardsNeedNothing(vol)
+}
+
+// isQueuedForShards reports whether a plain volume goes into shards as soon as its turn comes.
+func (p *planner) isQueuedForShards(vol *Volume, code CodeSettings) bool {
+	if e := vol.Entry; e.Coding != nil || e.State != volume.StateFull || !p.mayConvert(vol, code) || code.isTooSoon(vol) {
+		return false
+	}
+	_, blocker := p.planConversion(vol, code)
+	return !blocker.blocks() || blocker.passing
+}
+
+// hasQueueForShards reports whether some volume is on its way into shards or out of them, or is about to be.
+func (p *planner) hasQueueForShards(code CodeSettings) bool {
+	for vol := range p.view.eachVolume {
+		if vol.isConverting() && !p.conversionHalted(vol) || p.isBeingCoded(vol) || p.isQueuedForShards(vol, code) {
+			return true
+		}
+	}
+	return false
+}
+
+// lendersTo lists the holders of vol that have no room for a compaction until it is in shards.
+func (p *planner) lendersTo(vol *Volume) (nodes []volume.NodeID) {
+	for _, h := range slices.Concat(vol.Entry.InSync, vol.Entry.Joining) {
+		s := p.byID[h.Node]
+		lends := func(d volume.DiskReport) bool {
+			return s.hasWorkingDir(d) && roomBeside(d, 0)-s.incoming < int64(d.KeptB)
+		}
+		if s != nil && slices.ContainsFunc(s.Disks, lends) {
+			nodes = append(nodes, h.Node)
+		}
+	}
+	return nodes
+}
+
+// recodingShare returns the share of garbage from which a volume in shards is worth a rewrite and new shards, in a tight
+// store, or in one that is full to the brim.
+func (r GarbageRule) recodingShare(atBrim bool) float64 {
+	if atBrim {
+		return r.Threshold / shortThresholdDivisor / shortThresholdDivisor
+	}
+	return r.Threshold / shortThresholdDivisor
+}
+
+// returnsToShards reports whether vol has all its shards, and would get new ones by itself after a rewrite.
+func (p *planner) returnsToShards(vol *Volume, code CodeSettings) bool {
+	e := vol.Entry
+	return e.Coding != nil && e.Coding.Stage == volume.CodingDone && e.Form == "" && e.State == volume.StateFull &&
+		code.appliesTo(e.Spec.Collection) && savesByShards(e.Spec) && p.shardsNeedNothing(vol) && !vol.hasBadFiles()
+}
+
+// mayRecode reports whether vol would be rewritten and put into shards again if its store were full to the brim.
+func (p *planner) mayRecode(vol *Volume, code CodeSettings) bool {
+	isAutomatic := code.CanRewrite && code.Garbage.Threshold > 0
+	return isAutomatic && vol.GarbageShare() >= code.Garbage.recodingShare(true) && p.returnsToShards(vol, code) &&
+		vol.garbageBytes() >= volume.MinGarbage(p.sizeLimit(vol))
+}
+
+// isWorthRecoding reports whether the store is so short of room that vol is to be rewritten and put into shards again.
+func (p *planner) isWorthRecoding(vol *Volume, code CodeSettings) bool {
+	if !p.mayRecode(vol, code) || !p.isPressed(vol) {
+		return false
+	}
+	room := p.uploadRoomFor(vol.Entry.Spec)
+	return room.isTight() && vol.GarbageShare() >= code.Garbage.recodingShare(room.volumes < brimBelow)
+}
+
+// canRecode reports whether the rewrite of vol can begin once other work has ended.
+func (p *planner) canRecode(vol *Volume) bool {
+	r := Rewrite{Volume: *vol}
+	return p.draftOf(vol).planRewrite(&r) == "" && p.leavesRoomForShards(vol, r.Order.Copies) && p.obstacleToCompaction(vol).Why == ""
+}
+
+// leavesRoomForShards reports whether the copies that rewrite vol leave the minimum of their disks free. The new shards then fit
+// where the old ones were.
+func (p *planner) leavesRoomForShards(vol *Volume, copies []volume.Holder) bool {
+	return !slices.ContainsFunc(copies, func(h volume.Holder) bool {
+		d, ok := p.diskOfCopy(vol, h)
+		return ok && roomBeside(d, 0) < int64(vol.liveBytes())
+	})
+}
+
+// rewriteGain returns RoomWork.RewriteGain for a volume that is being compacted. It is less than the garbage while the
+// disks lack the room for one volume, so that they gain that room.
+func (p *planner) rewriteGain(vol *Volume) int64 {
+	room := p.uploadRoomFor(vol.Entry.Spec)
+	if vol.Entry.Coding == nil || !vol.growsByRewrite() || !room.isTight() {
+		return 0
+	}
+	return int64(float64(vol.garbageBytes()) * max(room.volumes, 0.5))
+}
+
+func (vol *Volume) garbageBytes() int64 { return int64(vol.GarbageShare() * float64(vol.size())) }
+
+func takesNewFiles(e *volume.Entry) bool {
+	return e.State == volume.StateOpen || e.State == volume.StateNoRoom
+}
+
+// openByKind lists, for each spec, the stable volumes that take new files and will go into shards, the largest first.
+func (p *planner) openByKind(v View, code CodeSettings) (lists [][]*Volume) {
+	index := map[volume.Spec]int{}
+	for vol := range v.eachVolume {
+		e := vol.Entry
+		if !takesNewFiles(e) || !vol.isBoundForShards(code) || !vol.allCopiesStable(p.candidates) {
+			continue
+		}
+		if _, listed := index[e.Spec]; !listed {
+			index[e.Spec], lists = len(lists), append(lists, nil)
+		}
+		lists[index[e.Spec]] = append(lists[index[e.Spec]], vol)
+	}
+	for _, list := range lists {
+		slices.SortFunc(list, func(a, b *Volume) int {
+			return cmp.Or(cmp.Compare(b.size(), a.size()), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
+		})
+	}
+	return lists
+}
+
+// closeSurplus closes the largest of the open volumes of one spec, until no more than maxOpen are left.
+func (p *planner) closeSurplus(open []*Volume, code CodeSettings) (steps []Step) {
+	allowed := p.settings.allowedOpen(open[0].Entry.Spec)
+	for _, vol := range open {
+		if len(open)-len(steps) > allowed && p.isWorthClosing(vol, code) {
+			steps = append(steps, p.closingStep(vol, fmt.Sprintf("more than %d volumes of its kind are open", allowed)))
+		}
+	}
+	return steps
+}
+
+func (s Settings) allowedOpen(spec volume.Spec) int { return max(maxOpen, s.writableTarget(spec)) }
+
+// closeForRoom closes the largest of the open volumes of one spec, if it is larger than the room that each disk has left.
+// Closing volumes sooner would leave many small ones. So it also waits while deleted objects are about to free more.
+func (p *planner) closeForRoom(open []*Volume, code CodeSettings, deletedBytes func() int64) []Step {
+	for _, vol := range open {
+		room, limit := p.uploadRoomFor(vol.Entry.Spec), p.sizeLimit(vol)
+		if float64(vol.size()) <= room.volumes*float64(limit) || !p.isPressed(vol) || !p.isWorthClosing(vol, code) {
+			continue
+		}
+		if deletedBytes() > max(room.bytes, limit/smallVolumeDivisor) {
+			return nil
+		}
+		return []Step{p.closingStep(vol, "the disks are nearly full")}
+	}
+	return nil
+}
+
+// isWorthClosing reports whether an open volume is large enough for shards, and the nodes could take them.
+func (p *planner) isWorthClosing(vol *Volume, code CodeSettings) bool {
+	if p.isSmall(vol) || vol.WhyNeverInShards(code) != "" || code.isTooSoon(vol) {
+		return false
+	}
+	_, blocker := p.chooseShardLayout(vol, code)
+	return !blocker.blocks() || blocker.passing
+}
+
+// isSmall reports whether vol is too small to go into shards before it is full.
+func (p *planner) isSmall(vol *Volume) bool { return vol.size() < p.sizeLimit(vol)/smallVolumeDivisor }
+
+func (p *planner) closingStep(vol *Volume, why string) Step {
+	d := p.draftOf(vol)
+	d.next.State = volume.StateFull
+	d.addReason("%s", why)
+	d.addReason("it will go into shards, so it gets no new files")
+	s, _ := d.toStep()
+	return s
+}
+
+// goesIntoShardsInstead reports whether a compacted volume stays closed, because it is worth putting into shards as it
+// is. That is so if enough volumes like it are open. A tight store has room for only a few.
+func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
+	spec := vol.Entry.Spec
+	if !p.settings.putsIntoShards(spec) || vol.Entry.Form == volume.FormPlain || p.isSmall(vol) {
+		return false
+	}
+	if p.uploadRoomFor(spec).isTight() {
+		return p.open[spec] >= maxOpenWhenTight
+	}
+	return p.open[spec] >= maxOpen
+}
+
+// allowedGrowth returns how many volumes of spec may be created ahead of need. Each stays for good, so a store that
+// goes into shards makes none while others are about to open again: those that wait for room, and in a tight store
+// those that are compacted.
+func (p *planner) allowedGrowth(spec volume.Spec, d demand) int {
+	switch {
+	case !p.settings.putsIntoShards(spec) || d.degraded > 0:
+		return math.MaxInt
+	case p.uploadRoomFor(spec).isTight():
+		return 0
+	}
+	return p.settings.allowedOpen(spec) - p.open[spec] - d.creating
+}
+
+// countOpenVolumes counts the volumes of each spec that take new files, or wait for the room to do so.
+func countOpenVolumes(v View) map[volume.Spec]int {
+	open := map[volume.Spec]int{}
+	for kind, d := range v.Resting.demands() {
+		open[kind.spec] += len(d.open) + d.withoutRoom
+	}
+	for vol := range v.eachVolume {
+		if !vol.atRest && takesNewFiles(vol.Entry) {
+			open[vol.Entry.Spec]++
+		}
+	}
+	return open
+}
