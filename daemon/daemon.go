@@ -90,6 +90,8 @@ type Options struct {
 	// MinFree replaces the free space that a disk keeps besides the room for a compaction, so that tests
 	// can scale their disks down; 0 is the default.
 	MinFree uint64
+	// ShardBlock replaces the size of the blocks of shards, so that such disks lose as little to padding. All nodes need the same.
+	ShardBlock int64
 	// MetadataNearlyFull replaces the measurement of the disk with the metadata of S3, which is not on FS, for
 	// tests. May be nil.
 	MetadataNearlyFull func() bool

@@ -58,6 +58,7 @@ func (d *Daemon) openMaster() (err error) {
 	m.Role, err = masterrole.Open(masterrole.Options{
 		Config: d.cfg, Dir: d.dir, FS: d.opts.FS, Clock: d.clock, Mesh: d.mesh, Port: d.port, Dialer: d.dialer(), Log: d.log,
 		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster, HostDisks: d.opts.HostDisks, DiskStalls: d.diskStalls, LastBeat: d.pulse.LastBeat, OwnDisks: &d.ownDisks,
+		ShardBlock:   d.opts.ShardBlock,
 		CheckRemoval: func(ctx context.Context, master string) error { return m.metadata.CheckRemoval(ctx, master) },
 	})
 	if err != nil {

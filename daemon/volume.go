@@ -121,7 +121,7 @@ func (d *Daemon) openVolume() (err error) {
 		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: cmp.Or(d.opts.MinFree, minFree), MaxOpen: cmp.Or(d.opts.VolumeFiles, d.conns.VolumeFiles()),
 		Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, RemoteShards: v.remoteShards.RemoteShards, AllShards: v.remoteShards.AllShards,
 		Log: d.log, Now: d.clock.Now,
-		Headroom: d.headroomOfMetadata(),
+		Headroom: d.headroomOfMetadata(), Small: d.opts.ShardBlock,
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)

@@ -23,12 +23,14 @@ type Request struct {
 	// collection has none of its own.
 	Usual bool
 
-	from  volume.NodeID  // set if this node's master receives the upload itself
-	seed  uint64         // requests with the same seed draw the same primary; 0 is for a draw of its own
-	tally *tallySnapshot // set for a blob of S3, which goes to a local primary while the disks stay even
+	from   volume.NodeID  // set if this node's master receives the upload itself
+	seed   uint64         // requests with the same seed draw the same primary; 0 is for a draw of its own
+	waited time.Duration  // for its turn; see AwaitTurn
+	tally  *tallySnapshot // set for a blob of S3, which goes to a local primary while the disks stay even
 
 	twoCopies   bool          // a volume that lacks its second copy will not do
 	threeCopies bool          // with twoCopies: nor will one that lacks its third
+	insists     bool          // with twoCopies: it fails without them, so it waits for room that is coming
 	lagging     volume.NodeID // nor will one with a copy in sync on this node, unless the leader says so
 }
 
@@ -218,10 +220,11 @@ type growKey struct {
 	spec                   volume.Spec
 	dc, rack, node         string
 	twoCopies, threeCopies bool
+	insists                bool
 }
 
 func (r Request) growKey() growKey {
-	return growKey{r.Spec, r.DataCenter, r.Rack, string(r.Node), r.twoCopies, r.threeCopies}
+	return growKey{r.Spec, r.DataCenter, r.Rack, string(r.Node), r.twoCopies, r.threeCopies, r.insists}
 }
 
 // logGrowLocked logs how a growth ended. It warns once for each reason, because every upload asks
@@ -294,7 +297,7 @@ func (m *Master) grow(req Request, c *choices) *growRun {
 	m.start(func(context.Context) {
 		_, err := m.opt.Leader.Grow(ctx, placement.GrowRequest{
 			Spec: req.Spec, Usual: req.Usual, DataCenter: req.DataCenter, Rack: req.Rack, Node: req.Node, From: m.opt.Self,
-			TwoCopies: req.twoCopies, ThreeCopies: req.threeCopies,
+			TwoCopies: req.twoCopies, ThreeCopies: req.threeCopies, Insists: req.insists,
 		})
 		if req.twoCopies {
 			err = m.judgePlace(ctx, key, c, err)

@@ -93,6 +93,8 @@ type Options struct {
 	OwnDisks *progress.Yardstick
 	// AddToTally calls Master.AddToTally at the leader. It may be nil, and needs Decisions.
 	AddToTally func(ctx context.Context, counts Tally) (Tally, error)
+	// Pace asks the leader how fast this master may take uploads. It may be nil.
+	Pace func(ctx context.Context, req cluster.PaceRequest) (cluster.Pace, error)
 }
 
 // Master assigns file ids and accepts uploads.
@@ -107,6 +109,7 @@ type Master struct {
 	foreign   foreignCache
 	streaks   streaks
 	tally     tallyKeeper
+	pacer     pacer
 	choice    atomic.Pointer[choices] // the newest state of catalog and gossip
 
 	choosing sync.Mutex // held while choice is recomputed
@@ -155,10 +158,16 @@ func (m *Master) SetHold(d time.Duration) { m.hold.Store(int64(d)) }
 // withHoldLimit limits a request to Options.Hold without progress, and to the lifetime of m. The timer and the
 // contexts are set up lazily, because most requests never wait.
 func (m *Master) withHoldLimit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return m.withRestOfHold(ctx, 0)
+}
+
+// withRestOfHold is withHoldLimit for a request that has waited already. It keeps half of Options.Hold, which outlasts a failover.
+func (m *Master) withRestOfHold(ctx context.Context, waited time.Duration) (context.Context, context.CancelFunc) {
 	return progress.LazyContext(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
 		ctx, cancelCause := context.WithCancelCause(ctx)
 		stop := context.AfterFunc(m.ctx, func() { cancelCause(context.Cause(m.ctx)) })
-		ctx, cancel := progress.LimitBy(ctx, m.opt.OwnDisks, time.Duration(m.hold.Load()))
+		hold := time.Duration(m.hold.Load())
+		ctx, cancel := progress.LimitBy(ctx, m.opt.OwnDisks, max(hold-waited, hold/2))
 		return ctx, func() {
 			stop()
 			cancel()

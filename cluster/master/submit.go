@@ -21,7 +21,10 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 	if err := volume.CheckAccess(ctx, req.Spec.Collection); err != nil {
 		return Assignment{}, volume.PutResult{}, err
 	}
-	ctx, cancel := m.withHoldLimit(ctx)
+	if !volume.IsReserved(req.Spec.Collection) {
+		req = m.AwaitTurn(ctx, req, int64(len(n.Data)))
+	}
+	ctx, cancel := m.withRestOfHold(ctx, req.waited)
 	defer cancel()
 	req.from = m.opt.Self
 	if len(n.Data) <= maxStreakFile { // small uploads in a row go to one primary, and share fsyncs
@@ -31,6 +34,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		req.tally = m.tally.snapshot(req.seed)
 	}
 	req.twoCopies = m.needsTwo.Load()
+	req.insists = req.twoCopies
 	file, err := m.store(ctx, req, n)
 	if err == nil && file.isLone() {
 		file, err = m.storeCopies(ctx, req, n, file, 2)
@@ -100,7 +104,7 @@ func (m *Master) store(ctx context.Context, req Request, n *needle.Needle) (stor
 		}
 		m.abandonUpload(a, err)
 		switch {
-		case !errors.Is(err, volume.ErrNoSpace):
+		case !errors.Is(err, volume.ErrNoSpace), m.pacer.isRoomComing():
 			fullSince = time.Time{}
 		case fullSince.IsZero():
 			fullSince = time.Now()
@@ -112,6 +116,9 @@ func (m *Master) store(ctx context.Context, req Request, n *needle.Needle) (stor
 		}
 		tried[a.ID.Volume] = true
 		last = err
+	}
+	if errors.Is(last, volume.ErrNoSpace) && m.pacer.isRoomComing() {
+		last = volume.ErrRoomComing
 	}
 	return storedFile{}, errGaveUp(ctx, last, "all upload attempts failed")
 }

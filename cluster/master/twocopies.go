@@ -49,7 +49,7 @@ func (m *Master) storeCopies(ctx context.Context, req Request, n *needle.Needle,
 	stored := []Assignment{short.Assignment}
 	defer func() { m.Discard(slices.DeleteFunc(stored, func(a Assignment) bool { return a.ID == kept.ID })) }()
 	required := req.twoCopies && copies == 2
-	req.twoCopies, req.threeCopies = true, copies == 3
+	req.twoCopies, req.threeCopies, req.insists = true, copies == 3, required
 	for last := short; ; {
 		req.lagging = m.choices().laggingHolder(last.Assignment, copies)
 		_, _, err = m.choose(ctx, req, nil)

@@ -44,7 +44,7 @@ func (c *Client) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, 
 // Grow makes volumes and returns once they are open. With a Count and no Token it is not repeated
 // if the outcome is unknown.
 func (c *Client) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
-	again := retryAlways
+	again := func(err error) bool { return retryAlways(err) && !errors.Is(err, volume.ErrRoomComing) } // that is the leader's answer
 	if req.Count > 0 && req.Token == 0 {
 		again = retryIfNotSent
 	}
@@ -113,6 +113,11 @@ func (c *Client) Clients(ctx context.Context, kind, group string) ([]ring.Client
 // AddToTally tells the leader how many bytes this master has sent to each node, and returns the sums of all masters.
 func (c *Client) AddToTally(ctx context.Context, counts map[volume.NodeID]int64) (map[volume.NodeID]int64, error) {
 	return askLeader(ctx, c, attemptTimeout, retryIfNotSent, methodTally, counts)
+}
+
+// Pace asks the leader how fast this master may take uploads. A leader before 0.7.0 does not know the call.
+func (c *Client) Pace(ctx context.Context, req cluster.PaceRequest) (cluster.Pace, error) {
+	return askLeader(ctx, c, attemptTimeout, retryAlways, methodPace, req)
 }
 
 // Decided asks the leader for its newest decision. That one includes everything decided up to ago

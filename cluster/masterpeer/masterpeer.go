@@ -35,6 +35,7 @@ const (
 	methodOperate          peercall.Method[cluster.Operation, cluster.Outcome]            = service + "/Operate"
 	methodMemo             peercall.Method[cluster.MemoryRequest, cluster.MemoryResponse] = service + "/Memo"
 	methodTally            peercall.Method[tally, tally]                                  = service + "/Tally"
+	methodPace             peercall.Method[cluster.PaceRequest, cluster.Pace]             = service + "/Pace"
 	methodLocate           peercall.Method[locateRequest, locateResponse]                 = service + "/Locate"
 	methodDecided          peercall.Method[empty, decision]                               = service + "/Decided"
 	methodKnow             peercall.Method[decision, empty]                               = service + "/Know"
@@ -78,6 +79,8 @@ type Service interface {
 	Clients(ctx context.Context, kind, group string) ([]ring.Client, error)
 	// AddToTally adds to the bytes that each node has lately got, and returns the sums.
 	AddToTally(ctx context.Context, counts map[volume.NodeID]int64) (map[volume.NodeID]int64, error)
+	// Pace returns how fast the master that asks may take uploads.
+	Pace(ctx context.Context, req cluster.PaceRequest) (cluster.Pace, error)
 
 	// Decided returns a decision that includes everything decided up to ago before now.
 	Decided(ctx context.Context) (decided uint64, ago time.Duration, err error)

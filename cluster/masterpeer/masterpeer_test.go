@@ -79,6 +79,10 @@ func (m *fakeMaster) AddToTally(ctx context.Context, counts map[volume.NodeID]in
 	return counts, m.notLeader(ctx)
 }
 
+func (m *fakeMaster) Pace(ctx context.Context, _ cluster.PaceRequest) (cluster.Pace, error) {
+	return cluster.Pace{}, m.notLeader(ctx)
+}
+
 func (m *fakeMaster) Compact(ctx context.Context, _ cluster.Compact) error { return m.notLeader(ctx) }
 
 func (m *fakeMaster) HandleRequest(ctx context.Context, ask volume.Request) (volume.Entry, error) {

@@ -54,6 +54,7 @@ func Register(srv *grpc.Server, svc Service) {
 			return clientsResponse{list}, err
 		}),
 		methodHandler(svc, methodTally, Service.AddToTally),
+		methodHandler(svc, methodPace, Service.Pace),
 		methodHandler(svc, methodHoldRing, Service.HoldRing),
 		methodHandler(svc, methodNotes, Service.Notes),
 		methodHandler(svc, methodWhoLeads, func(s Service, _ context.Context, _ empty) (LeaderInfo, error) {

@@ -66,6 +66,7 @@ type Options struct {
 	Dialer internalnet.Dialer
 	Log    *slog.Logger
 
+	ShardBlock int64                    // see placement.CodeSettings
 	HostDisks  func() cluster.HostDisks // nil unless the node is that of a disk
 	DiskStalls func() bool              // see consensus.Options
 	LastBeat   func() time.Time         // likewise
@@ -231,7 +232,8 @@ func (m *Role) Start(s Services) http.Handler {
 	})
 	m.master = master.New(master.Options{
 		Log: m.data, Gossip: m.mesh, Leader: takeoverLeader{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
-		Decisions: decisions{m}, Now: m.clock.Now, OnLoneWrite: s.OnLoneWrite, AddToTally: s.Client.AddToTally, DiskHangs: m.diskHangs, OwnDisks: m.opts.OwnDisks,
+		Decisions: decisions{m}, Now: m.clock.Now, OnLoneWrite: s.OnLoneWrite, AddToTally: s.Client.AddToTally, Pace: s.Client.Pace,
+		DiskHangs: m.diskHangs, OwnDisks: m.opts.OwnDisks,
 	})
 	m.master.RequireTwoCopies(cfg.Master.RequireTwoCopies)
 	m.ring = m.newRing()
@@ -350,7 +352,7 @@ func (m *Role) Reload(cfg config.Config) {
 // codeSettings says which volumes are erasure coded automatically.
 func (m *Role) codeSettings() placement.CodeSettings {
 	cfg := m.live.Load()
-	s := placement.CodeSettings{IdleAfter: cfg.CodeAfter, Data: cfg.CodeShards.Data, Parity: cfg.CodeShards.Parity, Narrows: cfg.CodeShards.Narrows}
+	s := placement.CodeSettings{IdleAfter: cfg.CodeAfter, Data: cfg.CodeShards.Data, Parity: cfg.CodeShards.Parity, Narrows: cfg.CodeShards.Narrows, ShardBlock: m.opts.ShardBlock}
 	for _, name := range cfg.CodeCollections {
 		if name == config.DefaultCollection {
 			name = ""

@@ -20,6 +20,7 @@ import (
 
 // Master is the master role of this node.
 type Master interface {
+	AwaitTurn(ctx context.Context, req master.Request, bytes int64) master.Request
 	Submit(ctx context.Context, req master.Request, n *needle.Needle) (master.Assignment, volume.PutResult, error)
 	Discard(stored []master.Assignment)
 	Lookup(ctx context.Context, id volume.ID, collection string) ([]volume.Node, error)

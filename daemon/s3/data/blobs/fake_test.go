@@ -43,6 +43,10 @@ type fakeMaster struct {
 	living   []volume.NodeID
 }
 
+func (m *fakeMaster) AwaitTurn(_ context.Context, req master.Request, _ int64) master.Request {
+	return req
+}
+
 func (m *fakeMaster) Submit(ctx context.Context, req master.Request, n *needle.Needle) (a master.Assignment, _ volume.PutResult, err error) {
 	if err := volume.CheckAccess(ctx, req.Spec.Collection); err != nil {
 		return a, volume.PutResult{}, err

@@ -46,13 +46,14 @@ func (c *Cluster) Write(ctx context.Context, origin Origin, r io.Reader, size in
 	if err != nil {
 		return nil, err
 	}
-	u := upload{master: c.opts.Master, request: req, origin: origin, id: rand.Text()[:uploadIDLength], background: c.background}
+	u := upload{master: c.opts.Master, origin: origin, id: rand.Text()[:uploadIDLength], background: c.background}
 	fileSize := c.limits.Load().FileSize
 	blobSize := int64(fullBlobSize)
 	if c.opts.hasSlowDisk() {
 		blobSize, u.background = hardDiskBlobSize, c.hardDiskBackground
 	}
 	body := &splitter{r: r, left: size, blobSize: min(blobSize, fileSize), maxPieces: maxBlobs, budget: c.opts.Uploads}
+	body.awaitTurn = func(ctx context.Context, bytes int64) master.Request { return c.opts.Master.AwaitTurn(ctx, req, bytes) }
 	if !origin.SealWith.IsZero() {
 		if u.key, err = c.keys().Get(origin.SealWith); err != nil {
 			return nil, err
@@ -79,11 +80,10 @@ func (s *splitter) errTooManyBlobs() error {
 
 // upload stores the blobs of one content.
 type upload struct {
-	master  Master
-	request master.Request
-	origin  Origin
-	id      string    // tells its blobs from those of other writes of the same key
-	key     *seal.Key // nil leaves them plain
+	master Master
+	origin Origin
+	id     string    // tells its blobs from those of other writes of the same key
+	key    *seal.Key // nil leaves them plain
 
 	background *semaphore.Weighted // of backgroundBlobs; all uploads share it
 }
@@ -186,7 +186,7 @@ func (u *upload) store(ctx context.Context, p piece) (metadata.Blob, error) {
 	if err != nil {
 		return metadata.Blob{}, err
 	}
-	a, _, err := u.master.Submit(ctx, u.request, &needle.Needle{Flags: needle.FlagPairs, Pairs: pairs, Data: data, Frame: p.frame})
+	a, _, err := u.master.Submit(ctx, p.request, &needle.Needle{Flags: needle.FlagPairs, Pairs: pairs, Data: data, Frame: p.frame})
 	if err != nil {
 		return metadata.Blob{}, err
 	}
@@ -214,12 +214,13 @@ type Label struct {
 
 // piece is the bytes of one blob, with their memory.
 type piece struct {
-	data   []byte
-	memory []byte        // begins with data, and has room for the tags if that is to be sealed
-	frame  *needle.Frame // in which data lies; nil if it is small
-	charge *membudget.UploadCharge
-	offset int64 // in the content
-	last   bool
+	data    []byte
+	memory  []byte        // begins with data, and has room for the tags if that is to be sealed
+	frame   *needle.Frame // in which data lies; nil if it is small
+	charge  *membudget.UploadCharge
+	request master.Request // with which it has had its turn
+	offset  int64          // in the content
+	last    bool
 }
 
 func (p piece) release() { p.charge.End() }
@@ -246,6 +247,7 @@ type splitter struct {
 	maxPieces int64
 	sealed    bool // the pieces will be
 	budget    *membudget.Uploads
+	awaitTurn func(ctx context.Context, bytes int64) master.Request // see master.Master.AwaitTurn
 
 	offset int64
 	pieces int64
@@ -266,6 +268,9 @@ func (s *splitter) next(ctx context.Context) (p piece, err error) {
 	maxSize := s.blobSize
 	if s.left >= 0 { // the size of the body is known
 		maxSize = min(maxSize, s.left)
+	}
+	if maxSize > 0 {
+		p.request = s.awaitTurn(ctx, maxSize) // before the piece gets memory, which others would have to wait for
 	}
 	firstBuffer := min(maxSize, membudget.FirstPiece) // the buffer starts small, and grows as bytes arrive
 	if s.fast {                                       // the previous piece came fast
