@@ -89,9 +89,10 @@ type Cluster struct {
 	HTTP  *http.Client
 	FS    vfs.FS // of the nodes that start from now on; nil is the host's
 	// DiskSize gives each node that is added from now on a disk of its own in memory, in place of FS.
-	DiskSize int64
-	MinFree  uint64 // see daemon.Options; smallMinFree at first
-	Protocol uint8  // that the nodes which start from now on claim to speak; 0 is this build's
+	DiskSize   int64
+	MinFree    uint64 // see daemon.Options; smallMinFree at first
+	ShardBlock int64  // see daemon.Options
+	Protocol   uint8  // that the nodes which start from now on claim to speak; 0 is this build's
 
 	network *faultnet.Network // nil on loopback
 	subnet  [4]byte

@@ -2,6 +2,7 @@ package daemontest_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -48,6 +49,11 @@ type smallDisks struct {
 	way     way
 	writers int
 	shards  bool
+
+	hasOwnMasters       bool  // three more nodes are the masters, so that no disk keeps room for the metadata
+	rate                int   // bytes a second that the writers send together; 0 is no limit
+	survivesTwo         bool  // each file has three copies
+	minFree, shardBlock int64 // 0 for the usual ones
 }
 
 func (d smallDisks) String() string {
@@ -69,6 +75,8 @@ type application struct {
 	key   signature.Signer
 	noise []byte
 
+	retries int // of an upload that is told to slow down; with none, that counts as a full store
+
 	mu      sync.Mutex
 	stored  map[int]storedObject
 	uploads uint64
@@ -81,20 +89,22 @@ type storedObject struct {
 
 func (d smallDisks) start(t *testing.T, change ...func(int, *config.Config)) *application {
 	c := daemontest.New(t)
-	c.DiskSize, c.MinFree = d.disk, uint64(min(d.disk/8, 64<<20))
+	c.DiskSize, c.MinFree = d.disk, uint64(cmp.Or(d.minFree, min(d.disk/8, 64<<20)))
+	c.ShardBlock = d.shardBlock
 	c.Expect("data directory is full", "could not create a volume")
 	if d.shards { // a disk may fill up while a volume goes into shards, which is then given up
 		c.Expect(warnings.DiskTrouble...)
 	}
-	a := &application{smallDisks: d, t: t, c: c, stored: map[int]storedObject{}, noise: make([]byte, d.object)}
+	a := &application{smallDisks: d, t: t, c: c, retries: 1, stored: map[int]storedObject{}, noise: make([]byte, d.object)}
 	_, _ = rand.NewChaCha8([32]byte{}).Read(a.noise) // it never fails
-	c.Start(d.nodes, append(change, func(i int, cfg *config.Config) {
+	c.Start(d.nodes+d.firstDisk(), append(change, func(i int, cfg *config.Config) {
 		cfg.Volume.Disks[0].Max, cfg.Master.DefaultReplication = 0, volume.Placement(a.copies()-1)
-		if d.nodes == 2 { // two masters are refused
-			cfg.Master.Expect = 1
-		}
-		if d.nodes == 2 && i == 1 {
+		cfg.Master.Expect = d.masters()
+		if i >= d.masters() {
 			cfg.Roles = cluster.RoleVolume
+		}
+		if i < d.firstDisk() {
+			cfg.Roles = cluster.RoleMaster
 		}
 		if a.usesS3() {
 			daemontest.WithS3(i, cfg)
@@ -113,7 +123,28 @@ func (d smallDisks) start(t *testing.T, change ...func(int, *config.Config)) *ap
 	return a
 }
 
-func (d smallDisks) copies() int  { return min(d.nodes, 2) }
+func (d smallDisks) copies() int {
+	if d.survivesTwo {
+		return 3
+	}
+	return min(d.nodes, 2)
+}
+
+// firstDisk returns the index of the first node with volumes.
+func (d smallDisks) firstDisk() int {
+	if d.hasOwnMasters {
+		return d.masters()
+	}
+	return 0
+}
+
+func (d smallDisks) masters() int {
+	if d.nodes < 3 { // two are refused
+		return 1
+	}
+	return 3
+}
+
 func (d smallDisks) usesS3() bool { return d.way == byS3 || d.way == byVersions }
 
 // half returns how many objects take half of the disks. A few large files may all have a copy on one disk.
@@ -129,12 +160,7 @@ func (a *application) content(upload uint64) []byte {
 }
 
 // node returns a node with a master.
-func (a *application) node(turn int) *daemontest.Node {
-	if a.nodes == 2 {
-		return a.c.Nodes[0]
-	}
-	return a.c.Nodes[turn%a.nodes]
-}
+func (a *application) node(turn int) *daemontest.Node { return a.c.Nodes[turn%a.masters()] }
 
 func (a *application) mustSend(method, path string, body []byte) []byte {
 	send := a.node(0).Do
@@ -220,8 +246,10 @@ func (a *application) remove(i int) {
 
 func isFull(err error) bool { return err != nil && strings.Contains(err.Error(), "no space left") }
 
+func isSlowed(err error) bool { return err != nil && strings.Contains(err.Error(), "room is coming") }
+
 // write puts the objects that next names, until it returns false. It reports whether the cluster was
-// full before that. A writer that is told to slow down tries once more.
+// full before that.
 func (a *application) write(next func(writer, turn int) (int, bool)) (full bool) {
 	var wg sync.WaitGroup
 	for writer := range a.writers {
@@ -231,8 +259,11 @@ func (a *application) write(next func(writer, turn int) (int, bool)) (full bool)
 				if !more {
 					return
 				}
+				if a.rate > 0 {
+					time.Sleep(time.Second * time.Duration(a.writers*a.object) / time.Duration(a.rate))
+				}
 				err := a.put(i)
-				if err != nil && strings.Contains(err.Error(), "room is coming") {
+				for retry := 0; isSlowed(err) && retry < a.retries; retry++ {
 					a.t.Logf("object %d: %v", i, err)
 					err = a.put(i)
 				}
@@ -240,7 +271,7 @@ func (a *application) write(next func(writer, turn int) (int, bool)) (full bool)
 					a.mu.Lock()
 					defer a.mu.Unlock()
 					full = true
-					if !isFull(err) {
+					if !isFull(err) && !(a.retries == 0 && isSlowed(err)) {
 						a.t.Errorf("object %d: %v", i, err)
 					}
 					return

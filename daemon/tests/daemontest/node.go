@@ -36,7 +36,7 @@ type Node struct {
 // options returns those of the node's next run.
 func (n *Node) options() daemon.Options {
 	c, ahead := n.cluster, n.Ahead
-	o := daemon.Options{Version: "test", Net: c.Host(n.Config.Address), FS: c.FS, MinFree: c.MinFree, Protocol: c.Protocol, Now: func() time.Time { return c.now().Add(ahead) }}
+	o := daemon.Options{Version: "test", Net: c.Host(n.Config.Address), FS: c.FS, MinFree: c.MinFree, ShardBlock: c.ShardBlock, Protocol: c.Protocol, Now: func() time.Time { return c.now().Add(ahead) }}
 	floating := n.Config.Master.FloatingAddress
 	o.Addresses = func() (all []netip.Addr, _ error) {
 		if n.Holding.Load() {

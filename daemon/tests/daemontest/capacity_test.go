@@ -1,0 +1,241 @@
+package daemontest_test
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/config"
+	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
+	"weedd/volume"
+	"weedd/volume/base/testkit"
+)
+
+// codingStore is a store that puts its volumes into shards, with the settings of a host with so many disks. It is scaled
+// down from disks of 8 GiB, with their reserves and the padding of their shards.
+type codingStore struct {
+	disks   int
+	writers int
+}
+
+const (
+	codingDisk   = 16 << 20
+	codingObject = 16 << 10
+)
+
+func (s codingStore) String() string { return fmt.Sprintf("%d disks, %d clients", s.disks, s.writers) }
+
+func (s codingStore) start(t *testing.T, change ...func(int, *config.Config)) *application {
+	d := smallDisks{nodes: s.disks, disk: codingDisk, object: codingObject, way: byS3, writers: s.writers, survivesTwo: s.disks >= 6}
+	d.hasOwnMasters, d.minFree, d.shardBlock, d.rate = true, codingDisk/28, 4<<10, 2<<20
+	return d.start(t, slices.Insert(change, 0, func(_ int, cfg *config.Config) {
+		cfg.Master.CodeAfter, cfg.Master.RequireTwoCopies, cfg.Master.CodeShards = time.Hour, true, config.Shards{Data: 4, Parity: 2}
+		if d.survivesTwo {
+			cfg.Master = cfg.Master.SurvivingTwo()
+		}
+	})...)
+}
+
+// figure returns the bytes that the guide promises.
+func (s codingStore) figure() int64 {
+	if s.disks >= 8 {
+		return int64(s.disks) * codingDisk * 3 / 4
+	}
+	return int64(s.disks) * codingDisk * 2 / 3
+}
+
+func (a *application) bytes() int64 { return int64(len(a.stored) * a.object) }
+
+// fillWithoutRetries stores new objects until the first is refused, for whatever reason.
+func (a *application) fillWithoutRetries() {
+	defer func(retries int) { a.retries = retries }(a.retries)
+	a.retries = 0
+	a.fill()
+}
+
+// settledView returns the view once no volume has changed for ten seconds.
+func (a *application) settledView() (v cluster.View) {
+	sameEntry := func(a, b cluster.ViewVolume) bool { return a.Entry.Version == b.Entry.Version }
+	for {
+		before := a.c.AwaitWhole()
+		time.Sleep(10 * time.Second)
+		if v = a.c.AwaitWhole(); slices.EqualFunc(before.Volumes, v.Volumes, sameEntry) {
+			return v
+		}
+	}
+}
+
+func (a *application) expectShare(what string, got, of int64, least float64) {
+	a.t.Helper()
+	a.t.Logf("%s: %.1f %%", what, 100*float64(got)/float64(of))
+	if float64(got) < least*float64(of) {
+		v, _ := a.c.View()
+		a.t.Fatalf("%s: %s of %s; the problems are %+v", what, cluster.Bytes(got), cluster.Bytes(of), v.Problems)
+	}
+}
+
+// expectUsable fills the store, and compares what has fitted with the usable space that the status had named.
+func (a *application) expectUsable(when string) {
+	a.t.Helper()
+	usable, before := a.settledView().Space.Usable, a.bytes()
+	a.fill()
+	a.expectEstimate(when, usable, a.bytes()-before)
+}
+
+func (a *application) expectEstimate(when string, usable, fitted int64) {
+	a.t.Helper()
+	a.t.Logf("%s: %s usable, %s fitted", when, cluster.Bytes(usable), cluster.Bytes(fitted))
+	if math.Abs(float64(usable-fitted)) > 0.05*float64(fitted) {
+		a.t.Errorf("%s, the usable space is off by more than 5 %%", when)
+	}
+}
+
+func countOpen(v cluster.View) (n int) {
+	for _, vol := range v.Volumes {
+		if vol.Entry.State == volume.StateOpen || vol.Entry.State == volume.StateNoRoom {
+			n++
+		}
+	}
+	return n
+}
+
+func inCodingStore(t *testing.T, s codingStore, test func(a *application), change ...func(int, *config.Config)) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		a := s.start(t, change...)
+		a.retries = 9 // as rclone has
+		test(a)
+	})
+}
+
+func TestAFirstCopyTakesWhatTheGuidePromises(t *testing.T) {
+	t.Parallel()
+	stores := []codingStore{{3, 64}, {4, 8}, {6, 64}, {8, 8}}
+	if testing.Short() {
+		stores = stores[:1]
+	}
+	for _, s := range stores {
+		t.Run(s.String(), func(t *testing.T) {
+			inCodingStore(t, s, func(a *application) {
+				usable := a.settledView().Space.Usable
+				a.fillWithoutRetries()
+				a.expectShare("of the guide's figure", a.bytes(), s.figure(), 0.85)
+				a.fill()
+				a.expectEstimate("when empty", usable, a.bytes())
+			})
+		})
+	}
+}
+
+// These clients fill the disks before the leader hears of it, and take part of the reserves.
+func TestAStoreThatIsOverrunFreesItself(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	for _, s := range []codingStore{{3, 64}, {6, 64}} {
+		t.Run(s.String(), func(t *testing.T) {
+			inCodingStore(t, s, func(a *application) {
+				a.c.Expect(warnings.DiskTrouble...) // uploads may take the room that the leader has meant for shards
+				a.rate = 0
+				a.fill()
+				a.expectShare("of the guide's figure", a.bytes(), s.figure(), 0.8)
+			})
+		})
+	}
+}
+
+// Coding takes half a minute for a volume here, so clients that found the disks full would wait in vain.
+func TestUploadsAreSlowedToThePaceOfCoding(t *testing.T) {
+	skipIfShort(t)
+	s := codingStore{disks: 4, writers: 2}
+	inCodingStore(t, s, func(a *application) {
+		filled := make(chan struct{})
+		go func() {
+			defer close(filled)
+			a.fillWithoutRetries()
+		}()
+		testkit.AwaitWithin(a.t, 10*time.Minute, "the status says that uploads are slowed", func() error {
+			v, err := a.c.View()
+			saysWhy := func(p cluster.ViewProblem) bool {
+				return p.Type == "uploads-slowed" && strings.Contains(p.What, "into shards")
+			}
+			if err != nil || !slices.ContainsFunc(v.Problems, saysWhy) {
+				return fmt.Errorf("%v %+v", err, v.Problems)
+			}
+			return nil
+		})
+		<-filled
+		a.expectShare("of the guide's figure", a.bytes(), s.figure(), 0.85)
+	}, func(_ int, cfg *config.Config) { cfg.Volume.RepairRate = 512 << 10 })
+}
+
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it fills several disks")
+	}
+}
+
+func TestUsableSpaceIsWhatFits(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	for name, sizes := range map[string][]int64{
+		"three hosts":        {16, 16, 16},
+		"four unequal disks": {12, 12, 24, 16},
+		"six unequal disks":  {12, 16, 16, 16, 24, 24},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCodingStore(t, codingStore{len(sizes), 8}, func(a *application) {
+				for i, n := range a.c.Nodes[a.firstDisk():] {
+					n.Disk.SetSize(sizes[i] << 20)
+				}
+				whenEmpty := a.settledView().Space.Usable
+				a.add(int(whenEmpty) / 2 / a.object)
+				a.expectUsable("when half full")
+				a.expectEstimate("when empty", whenEmpty, a.bytes())
+				a.keep(len(a.stored) * 6 / 10)
+				a.expectUsable("after pruning")
+			})
+		})
+	}
+}
+
+// add stores n new objects, and reports whether the store was full before that.
+func (a *application) add(n int) (full bool) {
+	first := int(a.uploads)
+	return a.write(func(writer, turn int) (int, bool) { i := turn*a.writers + writer; return first + i, i < n })
+}
+
+func TestAStoreHoldsAsMuchAfterAYearOfPruning(t *testing.T) {
+	skipIfShort(t)
+	inCodingStore(t, codingStore{6, 8}, func(a *application) {
+		a.c.Expect(warnings.Died...)
+		a.fill()
+		whenNew, volumesWhenNew := len(a.stored), len(a.c.AwaitWhole().Volumes)
+		live := whenNew * 7 / 10
+		for week := range 52 {
+			a.keep(live - live/25)
+			switch week {
+			case 15:
+				a.c.Nodes[4].Kill()
+				a.c.Nodes[4].Start()
+			case 30:
+				a.fill()
+				a.keep(live - live/25)
+			}
+			if a.add(live / 25) {
+				a.t.Fatalf("week %d: an upload was refused", week)
+			}
+		}
+		if v := a.settledView(); countOpen(v) > 12 || len(v.Volumes) > 2*volumesWhenNew {
+			a.t.Errorf("%d volumes, %d of them open; the new store had %d when it was full", len(v.Volumes), countOpen(v), volumesWhenNew)
+		}
+		a.fill()
+		a.expectShare("of what the new store took", int64(len(a.stored)), int64(whenNew), 0.95)
+		a.t.Logf("%d volumes, and %d when new", len(a.c.AwaitWhole().Volumes), volumesWhenNew)
+		a.checkObjects()
+	}, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter = 5 * time.Second })
+}
