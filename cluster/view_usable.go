@@ -13,3 +13,11 @@ func (v View) KnowsUsableSpace() bool {
 	hasUnsizedDisk := func(n ViewNode) bool { return n.Alive && slices.ContainsFunc(n.Disks, isUnsized) }
 	return v.Space.Copies > 0 && !v.AwaitsReports() && !slices.ContainsFunc(v.Nodes, hasUnsizedDisk)
 }
+
+// InUsableBytes is the reverse of OnDisks.
+func (s ViewSpace) InUsableBytes(onDisks int64) int64 {
+	if s.DataShards > 0 {
+		return onDisks / int64(s.DataShards+s.ParityShards) * int64(s.DataShards)
+	}
+	return onDisks / int64(max(s.Copies, 1))
+}

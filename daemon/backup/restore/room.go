@@ -57,8 +57,7 @@ func (v *filling) usableSpaceTaken(space cluster.ViewSpace) int64 {
 	case v.wasBegun: // its room was granted then
 		return 0
 	case restoreVolume(v.saved).Restoring.StaysWhole(spec):
-		onDisks := v.target.End * int64(spec.Placement.Copies())
-		return int64(float64(onDisks) * float64(space.Usable) / float64(max(space.Available, 1)))
+		return space.InUsableBytes(v.target.End * int64(spec.Placement.Copies()))
 	}
 	return v.target.End
 }

@@ -40,7 +40,7 @@ func TestAVolumeWaitsForItsWave(t *testing.T) {
 				a.volume(1).ReadOnly = c.readOnly
 				a.commit()
 				size := int64(len(a.logs[1]) + len(a.logs[2]))
-				to.view.Space = cluster.ViewSpace{Available: size * 3 / 2, Usable: size - c.lacks, Copies: 2}
+				to.view.Space = cluster.ViewSpace{Usable: size - c.lacks, Copies: 2, DataShards: 4, ParityShards: 2}
 				began := time.Now()
 				to.withhold = func(id volume.ID) cluster.RestoreState {
 					for _, p := range c.phases {
