@@ -64,7 +64,8 @@ func repeat(ctx context.Context, call func() error) error {
 	var retry stallWatch
 	for {
 		err := call()
-		if !admincall.IsPassing(err) || !retry.waitAfter(ctx, err) {
+		mayPass := admincall.IsPassing(err) || errors.Is(err, volume.ErrNoSpace) // a move or shards may yet free room
+		if !mayPass || !retry.waitAfter(ctx, err) {
 			return err
 		}
 	}

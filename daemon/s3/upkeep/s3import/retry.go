@@ -8,6 +8,7 @@ import (
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/upkeep/admincall"
+	"weedd/volume"
 	"weedd/volume/base/pace"
 )
 
@@ -77,5 +78,5 @@ func isTransient(err error) bool {
 	if e, ok := errors.AsType[*sourceError](err); ok {
 		return e.isTransient
 	}
-	return err != nil && admincall.IsPassing(err)
+	return admincall.IsPassing(err) || errors.Is(err, volume.ErrNoSpace) // a move or shards may yet free room
 }
