@@ -30,7 +30,7 @@ var themes = []theme{
 // draw returns the story of a seed.
 func draw(seed uint64) story {
 	if seed >= firstMachineSeed {
-		return useLongBlobs(seed, addSlowDisks(seed-firstMachineSeed, drawMachine(seed)))
+		return useLongBlobs(seed, addSlowDisks(seed-firstMachineSeed, fillMachine(seed, drawMachine(seed))))
 	}
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
@@ -90,6 +90,16 @@ func addSmallDisks(seed uint64, s story) story {
 	}
 	s.shape.small, s.shape.slots = true, 30
 	s.steps = append([]step{{verb: choose(int(seed/10), "fill-disks", "overwrite-disks"), after: time.Second}, {verb: "recover-by-advice"}}, s.steps...)
+	return s
+}
+
+// fillMachine begins every ninth story of a machine by filling its disks to the brim.
+func fillMachine(seed uint64, s story) story {
+	if seed%9 != 3 {
+		return s
+	}
+	s.shape.small = true
+	s.steps = append([]step{{verb: "fill-disks", after: time.Second}, {verb: "recover-by-advice"}}, s.steps...)
 	return s
 }
 

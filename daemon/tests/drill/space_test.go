@@ -17,7 +17,20 @@ const (
 	pieceSize    = chunkSize - 1000
 	// roomLimit is how long a writer may have to wait for room.
 	roomLimit = time.Minute
+	// smallMachineDisk has volumes of just under 4 MiB. Shards grow by whole MiB, so smaller ones would gain nothing.
+	smallMachineDisk = 56 << 20
 )
+
+// capacity returns the size of a new disk.
+func (s shape) capacity() int64 {
+	switch {
+	case !s.small:
+		return diskSize
+	case s.machine:
+		return smallMachineDisk
+	}
+	return smallDisk
+}
 
 // pieces are files or objects of one size, by number.
 type pieces interface {
@@ -80,7 +93,7 @@ func (w *world) withPieces(f func(p pieces, room int)) {
 	for _, digit := range w.shape.replication {
 		copies += int(digit - '0')
 	}
-	room := len(w.addresses.Load().servers) * w.shape.disks * smallDisk / copies / pieceSize
+	room := len(w.addresses.Load().servers) * w.shape.disks * int(w.shape.capacity()) / copies / pieceSize
 	if w.s3.ready.Load() {
 		f(objectPieces{w, map[int]*folder{}}, room)
 	} else {
@@ -119,6 +132,9 @@ func fillDisks(w *world, _ *host, _ step) {
 		if view, _ := w.operator.status(); stored < least || !view.RefusesUploads() {
 			w.fail(checkSpace, "uploads fail after %d of %d pieces, and the status says %q", stored, room, view.Health())
 		}
+		if w.machine != nil {
+			w.checkNotStuckInCopies()
+		}
 		var live []int
 		for n := range stored {
 			if n%3 == 0 {
@@ -134,7 +150,18 @@ func fillDisks(w *world, _ *host, _ step) {
 		for _, n := range live {
 			w.mustPersist("a deletion", p.remove, n)
 		}
+		if w.machine != nil { // until s3.garbage_after has passed, it warns that a dead disk's objects would not fit
+			w.passTwoDays()
+		}
 	})
+}
+
+// checkNotStuckInCopies fails if a machine refuses uploads while coding could free much of its disks.
+func (w *world) checkNotStuckInCopies() {
+	view, _ := w.operator.status()
+	if inShards, inCopies := view.Coding.Coded.Bytes, view.Coding.Plain.Bytes; inShards < 3*inCopies {
+		w.fail(checkSpace, "uploads are refused with %d bytes in shards, and %d still in copies", inShards, inCopies)
+	}
 }
 
 // overwriteDisks keeps a third of the disks live, and writes twice what they hold. The clients have a little, too.
