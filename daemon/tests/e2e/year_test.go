@@ -26,6 +26,7 @@ import (
 const (
 	yearFill     = 0.70 // the repository's share of what the new store takes
 	weeklyChange = 0.07 // the share of the files that are replaced in a week
+	leftUnused   = 0.05 // the share of the repository that a prune leaves although no backup needs it
 	yearFileSize = 8 << 20
 	yearClients  = 8 // that fill the store
 )
@@ -168,7 +169,8 @@ func newRepository(h sizedHost, size int64) *repository {
 	}
 	server := httptest.NewServer(proxy)
 	t.Cleanup(server.Close)
-	r := &repository{t: t, ctx: ctx, dir: t.TempDir(), files: int(float64(size) / (1 + weeklyChange) / yearFileSize), env: []string{
+	files := int(float64(size) * (1 - leftUnused) / (1 + weeklyChange) / yearFileSize)
+	r := &repository{t: t, ctx: ctx, dir: t.TempDir(), files: files, env: []string{
 		"PATH=" + clientsPath(), "HOME=" + t.TempDir(), "AWS_ACCESS_KEY_ID=" + diskHostKey, "AWS_SECRET_ACCESS_KEY=" + diskHostSecret,
 		"RESTIC_REPOSITORY=s3:" + server.URL + "/ledger/restic", "RESTIC_PASSWORD=of a test", "RESTIC_COMPRESSION=off", "RESTIC_PACK_SIZE=4",
 	}}
