@@ -95,9 +95,11 @@ func (a *application) expectEstimate(when string, usable, fitted int64) {
 	}
 }
 
+// countOpen counts the volumes that take new files or wait for room, and are large enough for shards.
 func countOpen(v cluster.View) (n int) {
 	for _, vol := range v.Volumes {
-		if vol.Entry.State == volume.StateOpen || vol.Entry.State == volume.StateNoRoom {
+		isOpen := vol.Entry.State == volume.StateOpen || vol.Entry.State == volume.StateNoRoom
+		if isOpen && vol.Copies[0].Report.Size >= codingDisk/16/16 {
 			n++
 		}
 	}
@@ -146,6 +148,48 @@ func TestAStoreThatIsOverrunFreesItself(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Without master.code_after the store fills up with copies, as 0.6.0 did with it.
+func TestAStoreFullOfOpenVolumesFreesItself(t *testing.T) {
+	skipIfShort(t)
+	s := codingStore{6, 8}
+	inCodingStore(t, s, func(a *application) {
+		a.fill()
+		a.keep(len(a.stored) / 2)
+		a.settledView() // compactions open the volumes again
+		a.add(len(a.stored) / 2)
+		if open := countOpen(a.settledView()); open <= 2*12 {
+			a.t.Fatalf("only %d volumes are open", open)
+		}
+		for _, n := range a.c.Nodes[:a.firstDisk()] {
+			n.Reload(func(cfg *config.Config) { cfg.Master.CodeAfter = time.Hour })
+		}
+		if v := a.settledView(); countOpen(v) > 12 {
+			a.t.Errorf("%d volumes are open", countOpen(v))
+		}
+		a.fill()
+		a.expectShare("of the guide's figure", a.bytes(), s.figure(), 0.8)
+		a.checkObjects()
+	}, func(_ int, cfg *config.Config) { cfg.Master.CodeAfter, cfg.S3.GarbageAfter = 0, 5*time.Second })
+}
+
+func TestCodingGoesOnAfterADeadDiskAndANewLeader(t *testing.T) {
+	skipIfShort(t)
+	s := codingStore{6, 8}
+	inCodingStore(t, s, func(a *application) {
+		a.c.Expect(slices.Concat(warnings.Died, warnings.DiskTrouble)...)
+		a.add(int(s.figure()) * 4 / 10 / a.object)
+		a.c.Nodes[len(a.c.Nodes)-1].Kill()
+		leader := a.c.Leader()
+		leader.Kill()
+		leader.Start()
+		a.c.AwaitMetadata()
+		a.awaitUpload()
+		a.fill()
+		a.expectShare("of what five disks take in 3+2 shards", a.bytes(), 3*codingDisk, 0.75)
+		a.checkObjects()
+	}, func(_ int, cfg *config.Config) { cfg.Master.RepairAfter = time.Second })
 }
 
 // Coding takes half a minute for a volume here, so clients that found the disks full would wait in vain.
