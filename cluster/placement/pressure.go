@@ -15,7 +15,7 @@ const (
 	// A store is tight with less room for uploads than this, counted in volumes for each disk. A rewrite takes up to one.
 	tightBelow = 1.5
 	// brimBelow is the room, in the same unit, below which even little garbage is worth a rewrite.
-	brimBelow = 0.125
+	brimBelow = 0.5
 )
 
 // isPressed reports whether vol has a copy on a disk that is short of room.
@@ -163,8 +163,8 @@ func (p *planner) shardRoomOn(s *candidate, vol *Volume, code CodeSettings) (bes
 // roomWithLoan returns the room for shards in d if they borrow what it keeps for compactions. whole is the bytes of its
 // whole copies, which will repay the loan.
 //
-// A holder of the volume lends all, since it is repaid at once. Another disk lends up to whole, and leaves half of its room
-// for the shards of its own copies. If the volume's holders are in debt, only these shards can end that. Then every disk
+// A holder of the volume lends all, since it is repaid at once. Another disk lends up to whole, and keeps the room
+// for its own shards of one of these copies. If the volume's holders are in debt, only these shards can end that. Then every disk
 // lends, even a part of its minimum, as uploads may have taken that too.
 func (s *candidate) roomWithLoan(d volume.DiskReport, whole int64, isHolder, isForDebt bool) int64 {
 	spare, kept := roomBeside(d, 0)-s.incoming, int64(d.KeptB)
@@ -176,8 +176,8 @@ func (s *candidate) roomWithLoan(d volume.DiskReport, whole int64, isHolder, isF
 	case isForDebt, isHolder:
 		room = spare
 	}
-	if !isHolder && whole > 0 {
-		room = min(room, utmost/2)
+	if !isHolder {
+		room = min(room, utmost-min(whole, kept)/2)
 	}
 	return room
 }

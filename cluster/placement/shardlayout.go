@@ -37,7 +37,8 @@ func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayo
 		if !scheme.savesSpace(e, size) {
 			continue
 		}
-		if l, why = p.placeShards(scheme, vol, rooms); why == "" {
+		l, why = p.placeShards(scheme, vol, rooms)
+		if why == "" {
 			return l, noConversion{}
 		}
 		if !code.AwaitsRoom {

@@ -175,7 +175,7 @@ func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, more []v
 		was := sent[c.Volume]
 		return was.Copy != c.Copy || was.State != c.State || (was.Beside == nil) != (c.Beside == nil)
 	}
-	if unsent.disks || len(rep.RemovedVolumes) > 0 || slices.ContainsFunc(rep.Copies, changesSlots) {
+	if unsent.disks || len(rep.RemovedVolumes) > 0 || slices.ContainsFunc(rep.Copies, changesSlots) || slices.ContainsFunc(rep.Copies, hasShards) {
 		rep.Disks = hb.opts.Store.Disks()
 	}
 	return rep
@@ -187,3 +187,7 @@ func sameReport(a, b volume.CopyReport) bool {
 	a.Beside, b.Beside = nil, nil
 	return a == b && (x == y || x != nil && y != nil && *x == *y)
 }
+
+// hasShards reports whether c has shards. The leader stops reserving their room once they are reported, so it needs the
+// disk's free space in the same report.
+func hasShards(c volume.CopyReport) bool { return c.Shards.Here != 0 }
