@@ -9,13 +9,14 @@ import (
 	"weedd/volume"
 )
 
-// A store that is short of room frees it in this order, the cheapest first: it puts full volumes into shards, rewrites
-// volumes with garbage, closes open volumes so that they go into shards, and last rewrites volumes with little garbage.
+// A store that is short of room frees it in this order: it puts full volumes into shards, rewrites
+// volumes with garbage, and then those with little garbage. Last it closes open volumes, so that they go into shards. That is
+// cheap, but leaves small volumes, which stay for good.
 
 const (
 	// maxOpen is how many volumes of a spec that goes into shards may take new files, or wait for the room to do so.
 	maxOpen = 12
-	// maxOpenWhenTight is up to how many of them compacted volumes open again in a tight store.
+	// maxOpenWhenTight is up to how many of them large compacted volumes open again in a tight store.
 	maxOpenWhenTight = 4
 )
 
@@ -45,6 +46,7 @@ func (w RoomWork) IsComing() bool { return len(w.Running) > 0 || w.Codes || w.re
 func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() int64) (w RoomWork) {
 	p := newPlanner(v, settings)
 	var leading *Volume // a volume of that work
+	hasGarbage := false // that will be worth a rewrite before the store is full
 	for vol := range v.eachVolume {
 		if !p.isPressed(vol) {
 			continue
@@ -58,8 +60,8 @@ func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() 
 			w.Lenders = append(w.Lenders, p.lendersTo(vol)...)
 		case !w.Codes && p.isQueuedForShards(vol, code):
 			w.Codes = true
-		case !w.rewrites && p.isWorthRecoding(vol, code) && p.canRecode(vol):
-			w.rewrites = true
+		case !w.rewrites && p.mayRecode(vol, code) && p.canRecode(vol):
+			hasGarbage, w.rewrites = true, p.isWorthRecoding(vol, code)
 		default:
 			continue
 		}
@@ -67,7 +69,7 @@ func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() 
 	}
 	for _, open := range p.openByKind(v, code) {
 		closed := p.closeSurplus(open, code)
-		if len(closed) == 0 && !w.IsComing() {
+		if len(closed) == 0 && !w.IsComing() && !hasGarbage {
 			closed = p.closeForRoom(open, code, deletedBytes)
 			w.Codes, leading = len(closed) > 0, open[0]
 		}
@@ -259,13 +261,14 @@ func (p *planner) closingStep(vol *Volume, why string) Step {
 }
 
 // goesIntoShardsInstead reports whether a compacted volume stays closed, because it is worth putting into shards as it
-// is. That is so if enough volumes like it are open. A tight store has room for only a few.
+// is. That is so if enough volumes like it are open. A tight store has room for only a few large ones.
 func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
 	spec := vol.Entry.Spec
 	if !p.settings.putsIntoShards(spec) || vol.Entry.Form == volume.FormPlain || p.isSmall(vol) {
 		return false
 	}
-	if p.uploadRoomFor(spec).isTight() {
+	isLarge := vol.size() >= p.sizeLimit(vol)/3
+	if isLarge && p.uploadRoomFor(spec).isTight() {
 		return p.open[spec] >= maxOpenWhenTight
 	}
 	return p.open[spec] >= maxOpen

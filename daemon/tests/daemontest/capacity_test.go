@@ -64,7 +64,8 @@ func (a *application) settledView() (v cluster.View) {
 	for {
 		before := a.c.AwaitWhole()
 		time.Sleep(10 * time.Second)
-		if v = a.c.AwaitWhole(); slices.EqualFunc(before.Volumes, v.Volumes, sameEntry) {
+		v = a.c.AwaitWhole()
+		if slices.EqualFunc(before.Volumes, v.Volumes, sameEntry) {
 			return v
 		}
 	}
