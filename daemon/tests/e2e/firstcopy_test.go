@@ -167,5 +167,6 @@ func (h sizedHost) fillToRefusal(clients int) (stored fillers) {
 	if response, ok := errors.AsType[*awshttp.ResponseError](failures[0]); !ok || response.HTTPStatusCode() != http.StatusInsufficientStorage {
 		h.t.Fatalf("after %d MiB: %v", stored.bytes()>>20, failures[0])
 	}
+	h.t.Logf("the first refusal: %v", failures[0])
 	return stored
 }
