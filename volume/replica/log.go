@@ -27,7 +27,7 @@ type Log interface {
 	CheckSpace(n int64) error
 	// Room and ReachedLimit are described at store.Volume.
 	Room() volume.Room
-	ReachedLimit() bool
+	ReachedLimit(pending int64) bool
 	Sync() (durable int64, err error)
 	Publish(committed int64)
 	// SaveTail saves the records from an offset on for a while, if it can.

@@ -14,15 +14,16 @@ import (
 // writeOp is one write under way. The writer decides it and appends its records. It
 // is finished when every copy that counts has what the result depends on.
 type writeOp struct {
-	key         volume.Key
-	multiDelete bool  // it deletes several files, of which key is one
-	length      int64 // of the records that it may append
-	inFrame     bool  // its record is encoded in its needle's frame, and appended alone
-	createOnly  bool
-	rule        volume.DeleteRule
-	after       volume.Epoch     // 0, or see Put
-	done        chan writeResult // one result, buffered
-	span        *trace.Span      // nil without a trace
+	key          volume.Key
+	multiDelete  bool  // it deletes several files, of which key is one
+	length       int64 // of the records that it may append
+	inFrame      bool  // its record is encoded in its needle's frame, and appended alone
+	createOnly   bool
+	stopsAtLimit bool // it is refused if the volume has reached its size limit
+	rule         volume.DeleteRule
+	after        volume.Epoch     // 0, or see Put
+	done         chan writeResult // one result, buffered
+	span         *trace.Span      // nil without a trace
 
 	// claimed is set by the writer or by a caller that gives up, whichever comes
 	// first. Only that one may use the needle, and drops it when done: an op may stay
@@ -44,7 +45,8 @@ type writeResult struct {
 	err     error
 	retry   bool // nothing was done, and this copy is about to accept writes
 	// lacksRoom says that nothing was done, because a disk keeps its free space for compactions.
-	lacksRoom bool
+	lacksRoom    bool
+	reachedLimit bool // nothing was done, because of writeOp.stopsAtLimit
 }
 
 // minLong is the length from which copying a record costs more than a write or a goroutine of its

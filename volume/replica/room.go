@@ -37,14 +37,26 @@ const (
 // after they write. A createOnly upload that sees it closed before writing gets volume.ErrStale, so that a master tries
 // another volume. A volume server repeats such an upload here.
 func (r *Replica) submitPut(ctx context.Context, n int64, createOnly bool, newOp func() *writeOp) writeResult {
-	if closed := r.awaitClosing(ctx); closed && createOnly {
-		return writeResult{err: fmt.Errorf("%w: volume %d has just become full", volume.ErrStale, r.opts.Volume)}
+	if closed := r.awaitClosing(ctx); createOnly && (closed || r.hasJustClosedToBlobs()) {
+		return writeResult{err: r.errJustFull()}
 	}
+	stopsAtLimit := createOnly && !r.opts.Log.ReachedLimit(0) // others may fill the volume while this upload is queued
 	// The room that the followers stated last is too old for a large file, and for a medium one if room is scarce.
 	if n >= askForRoomFrom || (n >= doubtRoomFrom && r.mayLackRoom(n)) {
 		r.askForRoom(ctx)
 	}
-	res := r.submitHolding(ctx, newOp)
+	res := r.submitHolding(ctx, func() *writeOp {
+		o := newOp()
+		o.stopsAtLimit = stopsAtLimit
+		return o
+	})
+	if res.reachedLimit {
+		r.awaitClosing(ctx)
+		if r.Entry().State != volume.StateOpen {
+			return res
+		}
+		res = r.submitHolding(ctx, newOp)
+	}
 	for deadline := time.Now().Add(roomPatience); res.lacksRoom; {
 		r.askForRoom(ctx) // even without a retry, so that the next upload is judged by fresh figures
 		if createOnly || time.Now().After(deadline) || !pace.Sleep(ctx, roomPollEvery) {
@@ -58,12 +70,27 @@ func (r *Replica) submitPut(ctx context.Context, n int64, createOnly bool, newOp
 	return res
 }
 
+// hasJustClosedToBlobs reports whether a volume of S3 has reached its limit so lately that a gateway may not know. Its
+// disks keep the room to compact it, so each blob that came late would cost that much on all of them.
+func (r *Replica) hasJustClosedToBlobs() bool {
+	if e := r.Entry(); e.State == volume.StateOpen || !volume.IsReserved(e.Spec.Collection) {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Now().Before(r.closingUntil)
+}
+
+func (r *Replica) errJustFull() error {
+	return fmt.Errorf("%w: volume %d has just become full", volume.ErrStale, r.opts.Volume)
+}
+
 // awaitClosing waits for the leader to close a volume that is open but has reached its size limit, and reports whether
 // it was closed meanwhile. Otherwise a fast writer would fill a small disk with one volume before the leader hears of
 // it. All uploads share one pause of maxClosingPause for each version of the entry, because the leader may be down, or
 // of a build that knows no such limit.
 func (r *Replica) awaitClosing(ctx context.Context) (closed bool) {
-	if r.Entry().State != volume.StateOpen || !r.opts.Log.ReachedLimit() {
+	if r.Entry().State != volume.StateOpen || !r.opts.Log.ReachedLimit(0) {
 		return false
 	}
 	r.mu.Lock()
@@ -165,6 +192,11 @@ func (r *Replica) checkRoomToCatchUp(n, committed int64) error {
 // volume.ErrRoomComing if compacting garbage will make the room, else with volume.ErrNoSpace. After refuseForRoom the
 // upload may be retried here; refuseForSpace asks for a primary on another disk.
 func (r *Replica) admit(o *writeOp, n int64) bool {
+	if o.stopsAtLimit && r.opts.Log.ReachedLimit(n-o.length) {
+		o.refuse(r.errJustFull())
+		o.res.reachedLimit = true
+		return false
+	}
 	own := r.opts.Log.Room() // the bytes that fit Now, and Soon, once the garbage is compacted
 	lacksOwn := own.Limited && n > own.Now
 	if lacksOwn && n <= own.Soon { // this comes first, because the compaction also cures a lack of space

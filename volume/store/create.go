@@ -144,7 +144,7 @@ func (s *Store) dirWithMostSpace(id volume.ID, disk volume.DiskType) (*volumedir
 			score = 0
 		}
 		// Fenced says why nothing new is put there. If it is only full, it will do while it has the room for deletions.
-		isUsable := r.Fenced == "" || r.Full && r.FreeB >= s.opts.MinFree/4
+		isUsable := r.Fenced == "" || r.Full && r.FreeB >= s.opts.MinFree/8
 		isCandidate := r.Disk == disk && isUsable && r.Used < r.Max && !slices.Contains(avoid, r.Dir)
 		if isCandidate && (best < 0 || score > bestScore) {
 			best, bestScore = i, score

@@ -52,6 +52,6 @@ func (s *Store) demands() []volumedir.Demand {
 // monitored. It does no I/O.
 func (v *Volume) Room() volume.Room { return v.dir.Room(v.demand().Needs) }
 
-// ReachedLimit reports whether v is too large for new files. The limit follows from the size of its
+// ReachedLimit reports whether v, with so many more bytes, is too large for new files. The limit follows from the size of its
 // disk. It does no I/O.
-func (v *Volume) ReachedLimit() bool { return v.End() >= v.dir.VolumeLimit() }
+func (v *Volume) ReachedLimit(pending int64) bool { return v.End()+pending >= v.dir.VolumeLimit() }

@@ -124,10 +124,10 @@ func (d *Dir) CheckSpace(what string, need int64) error {
 	return d.checkSpace(what, need, d.opts.MinFree)
 }
 
-// CheckSpaceForShards is CheckSpace for shards that replace whole copies. They may take all that uploads may, because a
-// full disk has no other way to free room.
+// CheckSpaceForShards is CheckSpace for shards that replace whole copies. They may take a little more than uploads may,
+// because a full disk has no other way to free room.
 func (d *Dir) CheckSpaceForShards(need int64) error {
-	return d.checkSpace("the shards", need, d.opts.MinFree/4)
+	return d.checkSpace("the shards", need, d.opts.MinFree/8)
 }
 
 func (d *Dir) checkSpace(what string, need int64, minFree uint64) error {

@@ -107,7 +107,7 @@ func (d *Dir) Headroom() int64 {
 
 // Room returns how many bytes of uploads a copy can take, now and once the garbage on its disk is
 // compacted. own is the space that the copy's own compaction needs now. After the uploads there must be
-// space for the largest compaction on the disk, and a quarter of MinFree for deletions. The copy's own
+// space for the largest compaction on the disk, the headroom, and a quarter of MinFree for deletions. The copy's own
 // compaction must still fit, too; for that each uploaded byte counts twice, as the compaction copies it.
 // Taken is set if half of the room that is kept is gone, or another program has filled the disk.
 func (d *Dir) Room(own int64) volume.Room {
@@ -119,10 +119,11 @@ func (d *Dir) Room(own int64) volume.Room {
 	keepsOwn := d.keepsRoomFor(c, own) // false if the copy is too large for the disk to keep room for it
 	uploadsThatFit := func(free int64) int64 {
 		free -= int64(d.opts.MinFree / 4)
+		fit := free - largest - int64(c.headroom)
 		if keepsOwn {
-			return max(min(free-largest, (free-own)/2), 0)
+			fit = min(fit, (free-own)/2)
 		}
-		return max(free-largest, 0)
+		return max(fit, 0)
 	}
 	halfIsGone := free < max(largest/2, int64(d.opts.MinFree/8))           // less than half of what is kept for a compaction, or for deletions
 	filledByOthers := c.squeezed && free < largest+int64(d.opts.MinFree/2) // squeezed: another program has filled the disk at a stroke
