@@ -238,6 +238,9 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	if err := t.checkGrowBackoff(req.Spec, time.Now()); err != nil {
 		return nil, err
 	}
+	if t.roomMaker.holdsBackGrowth(view, req.Spec, time.Now()) {
+		return nil, volume.ErrRoomComing
+	}
 	const count = 1 // the caller waits for it; growAhead creates more if they are needed
 	ids, err := t.createVolumes(view, req, count, placement.PlaceVolumes)
 	if someLag && volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace) {

@@ -24,15 +24,16 @@ const (
 
 // roomMaker follows the work that frees room on pressed disks, and sets the pace of uploads by it. Safe for concurrent use.
 type roomMaker struct {
-	mu          sync.Mutex
-	work        placement.RoomWork      // at the last survey
-	startedAt   map[volume.ID]time.Time // of the steps that are running
-	ranAt       time.Time               // when one last was
-	lastStep    time.Duration           // what the last one took
-	rewriteGain int64                   // of the last rewrite, until the work ends or the store has room
-	rate        int64                   // of all masters together; 0 is no limit
-	askedAt     map[volume.NodeID]time.Time
-	slowedAt    time.Time // when a master last said that uploads had waited
+	mu         sync.Mutex
+	work       placement.RoomWork      // at the last survey
+	startedAt  map[volume.ID]time.Time // of the steps that are running
+	ranAt      time.Time               // when one last was
+	lastStep   time.Duration           // what the last one took
+	rewrites   rewriteSeries
+	rate       int64     // of all masters together; 0 is no limit
+	heldBackAt time.Time // since when requests for a new volume wait; see holdsBackGrowth
+	askedAt    map[volume.NodeID]time.Time
+	slowedAt   time.Time // when a master last said that uploads had waited
 }
 
 // surveyRoom finds out what frees room, and closes the open volumes that are to go into shards.
@@ -57,18 +58,40 @@ func (r *roomMaker) update(work placement.RoomWork, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.work = work
+	r.rewrites.update(work, now)
 	step := r.timeStepsLocked(now)
-	if work.RewriteGain > 0 || !work.IsTight {
-		r.rewriteGain = work.RewriteGain
-	}
-	allowed := work.UploadRoom
-	if r.rewriteGain > 0 {
-		allowed = min(allowed, r.rewriteGain)
+	allowed, within := work.UploadRoom, stepsAhead*step
+	if r.rewrites.gain > 0 {
+		allowed, within = min(allowed, r.rewrites.gain), max(within, r.rewrites.interval)
 	}
 	r.rate = 0
 	if work.IsComing() {
-		r.rate = max(int64(float64(allowed)/(stepsAhead*step.Seconds())), 1)
+		r.rate = max(int64(float64(allowed)/within.Seconds()), 1)
 	}
+}
+
+// rewriteSeries describes the rewrites that follow one another in a tight store. Each frees room only with the shards after it.
+type rewriteSeries struct {
+	gain      int64 // placement.RoomWork.RewriteGain of the last one
+	isRunning bool
+	beganAt   time.Time     // the last one
+	interval  time.Duration // between the last two
+}
+
+func (s *rewriteSeries) update(work placement.RoomWork, now time.Time) {
+	if !work.IsTight {
+		*s = rewriteSeries{}
+		return
+	}
+	begins := work.RewriteGain > 0 && !s.isRunning
+	s.isRunning = work.RewriteGain > 0
+	if !begins {
+		return
+	}
+	if s.gain > 0 {
+		s.interval = now.Sub(s.beganAt)
+	}
+	s.gain, s.beganAt = work.RewriteGain, now
 }
 
 // timeStepsLocked notes which steps have begun and ended, and returns how long one is expected to take. That is as long as
@@ -104,11 +127,25 @@ func (r *roomMaker) hasLatelyRun(now time.Time) bool {
 	return now.Sub(r.ranAt) < forecastLag
 }
 
+// holdsBackGrowth reports whether an upload that finds no open volume is to wait for one that lacks only room, instead of
+// getting a new one, which would stay for good. It waits while room is coming, and for forecastLag at most.
+func (r *roomMaker) holdsBackGrowth(view placement.View, spec volume.Spec, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.work.IsComing() || placement.CountWithoutRoom(view, spec) == 0 {
+		return false
+	}
+	if now.Sub(r.heldBackAt) > 2*forecastLag {
+		r.heldBackAt = now
+	}
+	return now.Sub(r.heldBackAt) < forecastLag
+}
+
 // isUrgent returns volume.Orders.Pressed.
 func (r *roomMaker) isUrgent(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.work.Codes || r.rewriteGain > 0 || r.slowsLocked(now)
+	return r.work.Codes || r.rewrites.gain > 0 || r.slowsLocked(now)
 }
 
 func (r *roomMaker) slowsLocked(now time.Time) bool {

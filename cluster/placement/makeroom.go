@@ -300,3 +300,8 @@ func countOpenVolumes(v View) map[volume.Spec]int {
 	}
 	return open
 }
+
+// CountWithoutRoom counts the volumes of spec that take new files again once their disks have room.
+func CountWithoutRoom(v View, spec volume.Spec) int {
+	return countOpenVolumes(v)[spec] - len(v.openVolumes(spec))
+}

@@ -84,6 +84,20 @@ func TestShardsBorrowTheRoomForCompactions(t *testing.T) {
 	}
 }
 
+// Uploads may leave a quarter of the minimum. The host that only lends must still fit its own two shards afterwards.
+func TestThreeHostsThatUploadsHaveOverrunCanCode(t *testing.T) {
+	t.Parallel()
+	v := hostWithRoom(0, 0, 0)
+	for i := range v.Nodes {
+		v.Nodes[i].Disks[0].FreeB = 30*gib + 10*gib/4 - 1<<20
+	}
+	written(&v, "ab")
+	written(&v, "bc")
+	if got := begun(v, placement.CodeSettings{IdleAfter: time.Hour}); len(got) != 1 {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestTheRoomiestDisksGetASecondShardAndWholeCopiesTheParity(t *testing.T) {
 	t.Parallel()
 	v := hostWithRoom(10, 100, 20, 90)

@@ -151,7 +151,7 @@ func (p *planner) shardRoomOn(s *candidate, vol *Volume, code CodeSettings) (bes
 		room := shardRoom{now: roomBeside(d, 0) - int64(d.KeptB) - s.incoming}
 		room.later = room.now + whole
 		if !slices.Contains(code.Compacting, s.ID) {
-			room.now = max(room.now, s.roomWithLoan(d, whole, own != nil, p.isInDebt(vol)))
+			room.now = max(room.now, s.roomWithLoan(d, loan{whole: whole, byHolder: own != nil, forDebt: p.isInDebt(vol), isLastResort: !code.AwaitsRoom}))
 		}
 		if !ok || room.now > best.now {
 			best, ok = room, true
@@ -160,24 +160,31 @@ func (p *planner) shardRoomOn(s *candidate, vol *Volume, code CodeSettings) (bes
 	return best, ok
 }
 
-// roomWithLoan returns the room for shards in d if they borrow what it keeps for compactions. whole is the bytes of its
-// whole copies, which will repay the loan.
+// loan describes shards that would borrow the room which a disk keeps for compactions.
+type loan struct {
+	whole        int64 // bytes of the disk's whole copies, which will repay it
+	byHolder     bool  // one of them is of this volume
+	forDebt      bool  // see isInDebt
+	isLastResort bool  // no other work frees room
+}
+
+// roomWithLoan returns the room for shards in d if they may borrow.
 //
-// A holder of the volume lends all, since it is repaid at once. Another disk lends up to whole, and keeps the room
-// for its own shards of one of these copies. If the volume's holders are in debt, only these shards can end that. Then every disk
-// lends, even a part of its minimum, as uploads may have taken that too.
-func (s *candidate) roomWithLoan(d volume.DiskReport, whole int64, isHolder, isForDebt bool) int64 {
+// A holder of the volume lends all, since it is repaid at once. Another disk lends up to its whole copies, and keeps the room
+// for its own shards of one of them. If the volume's holders are in debt, only these shards can end that. Then every disk
+// lends, and as a last resort even a part of its minimum, since uploads may have taken that too.
+func (s *candidate) roomWithLoan(d volume.DiskReport, l loan) int64 {
 	spare, kept := roomBeside(d, 0)-s.incoming, int64(d.KeptB)
-	utmost := spare + int64(d.MinFreeB)/4*3
-	room := spare - kept + min(whole, kept)
+	utmost := spare + int64(d.MinFreeB)/8*7
+	room := spare - kept + min(l.whole, kept)
 	switch {
-	case isForDebt && s.incoming == 0:
+	case l.forDebt && l.isLastResort && s.incoming == 0:
 		room = utmost
-	case isForDebt, isHolder:
+	case l.forDebt, l.byHolder:
 		room = spare
 	}
-	if !isHolder {
-		room = min(room, utmost-min(whole, kept)/2)
+	if !l.byHolder {
+		room = min(room, utmost-min(l.whole, kept)/2)
 	}
 	return room
 }

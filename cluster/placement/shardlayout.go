@@ -86,6 +86,10 @@ func (p *planner) placeShards(l shardLayout, vol *Volume, rooms map[*candidate]s
 		l.nodes = append(l.nodes, p.byID[h.Node])
 	}
 	others := slices.DeleteFunc(slices.Clone(p.all), func(s *candidate) bool { return slices.Contains(l.nodes, s) || rooms[s].now < shardLength })
+	withoutRoom := ""
+	if n := len(rooms) - len(l.nodes) - len(others); n > 0 {
+		withoutRoom = fmt.Sprintf(", and %d more %s no room for a shard", n, volume.Agree(n, "has", "have"))
+	}
 	betterNext := func(a, b *candidate) int {
 		roomier := 0
 		if isPressed {
@@ -99,7 +103,7 @@ func (p *planner) placeShards(l shardLayout, vol *Volume, rooms map[*candidate]s
 		survivesExtra := l.survivesLosses(e.Spec.Placement, oneExtraHost)
 		switch tooFull := l.findTooFull(rooms, shardLength); {
 		case !l.survivesLosses(e.Spec.Placement, noExtraHost):
-			why = l.whyTooFewNodes(e.Spec.Placement, p)
+			why = l.whyTooFewNodes(e.Spec.Placement, p) + withoutRoom
 		case tooFull >= 0:
 			why = fmt.Sprintf("node %s has too little free space for %s of %d bytes", l.nodes[tooFull].ID, volume.Count(bits.OnesCount32(l.parts[tooFull]), "shard"), shardLength)
 		case best.nodes == nil || survivesExtra || isPressed:

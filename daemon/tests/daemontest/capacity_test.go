@@ -145,7 +145,7 @@ func TestAStoreThatIsOverrunFreesItself(t *testing.T) {
 				a.c.Expect(warnings.DiskTrouble...) // uploads may take the room that the leader has meant for shards
 				a.rate = 0
 				a.fill()
-				a.expectShare("of the guide's figure", a.bytes(), s.figure(), 0.8)
+				a.expectShare("of the guide's figure", a.bytes(), s.figure(), 0.85)
 			})
 		})
 	}
@@ -170,7 +170,7 @@ func TestAStoreFullOfOpenVolumesFreesItself(t *testing.T) {
 			a.t.Errorf("%d volumes are open", countOpen(v))
 		}
 		a.fill()
-		a.expectShare("of the guide's figure", a.bytes(), s.figure(), 0.8)
+		a.expectShare("of the guide's figure", a.bytes(), s.figure(), 0.85)
 		a.checkObjects()
 	}, func(_ int, cfg *config.Config) { cfg.Master.CodeAfter, cfg.S3.GarbageAfter = 0, 5*time.Second })
 }

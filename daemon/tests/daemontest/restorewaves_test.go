@@ -13,8 +13,8 @@ import (
 	"weedd/volume"
 )
 
-// inEachCodingStore runs a test with empty stores, and with so many percent of the bytes that the guide promises for each.
-func inEachCodingStore(t *testing.T, percent int64, test func(a *application, bytes int)) {
+// inEachCodingStore runs a test with empty stores, and with 85 % of the bytes that the guide promises for each.
+func inEachCodingStore(t *testing.T, test func(a *application, bytes int)) {
 	t.Parallel()
 	stores := []codingStore{{disks: 3}, {disks: 4}, {disks: 6}, {disks: 8}}
 	if testing.Short() {
@@ -24,7 +24,7 @@ func inEachCodingStore(t *testing.T, percent int64, test func(a *application, by
 		t.Run(fmt.Sprint(s.disks, " disks"), func(t *testing.T) {
 			inCodingStore(t, s, func(a *application) {
 				a.settledView()
-				test(a, int(s.figure()*percent/100))
+				test(a, int(s.figure()*85/100))
 			})
 		})
 	}
@@ -49,7 +49,7 @@ func (a *application) restoreLine() string {
 }
 
 func TestARestoreOfFilesTakesWhatTheGuidePromises(t *testing.T) {
-	inEachCodingStore(t, 85, func(a *application, bytes int) {
+	inEachCodingStore(t, func(a *application, bytes int) {
 		d := a.backUpFiles(bytes)
 		restored := fmt.Sprint(len(d.files), " volumes")
 		d.run(0, a.restoreLine()+" --dry-run", "would restore "+restored)
@@ -80,10 +80,6 @@ func TestFilesThatExceedTheUsableSpaceChangeNothing(t *testing.T) {
 	})
 }
 
-// overrunPercent is the share of TestAStoreThatIsOverrunFreesItself. In fake time a command fills these small disks before the
-// leader hears of it.
-const overrunPercent = 80
-
 // beginMove returns a move into a, from a store whose bucket "logs" has at least so many bytes.
 func (a *application) beginMove(bytes int) (m *move, objects int) {
 	a.c.Expect(warnings.DiskTrouble...)
@@ -95,7 +91,7 @@ func (a *application) beginMove(bytes int) (m *move, objects int) {
 }
 
 func TestARestoreOfObjectsTakesMoreThanWholeCopiesHold(t *testing.T) {
-	inEachCodingStore(t, overrunPercent, func(a *application, bytes int) {
+	inEachCodingStore(t, func(a *application, bytes int) {
 		m, objects := a.beginMove(bytes)
 		m.old.backUp()
 		m.old.c = a.c
@@ -106,7 +102,7 @@ func TestARestoreOfObjectsTakesMoreThanWholeCopiesHold(t *testing.T) {
 }
 
 func TestAnImportTakesMoreThanWholeCopiesHold(t *testing.T) {
-	inEachCodingStore(t, overrunPercent, func(a *application, bytes int) {
+	inEachCodingStore(t, func(a *application, bytes int) {
 		m, objects := a.beginMove(bytes)
 		m.imports(0, "logs", "That fits", fmt.Sprint("importing  ", objects+1))
 	})
