@@ -168,7 +168,7 @@ var keys = []key{
 		doc: "A volume is compacted when overwritten and deleted files make up this fraction of its size. 0\nmeans never. Unless you set this key, large volumes wait for up to 0.9 while the disks have room\nto spare. Use the same value on every master."},
 
 	{name: "master.code_after", live: true, max: int64(10 * 365 * 24 * time.Hour), sample: `"30d"`, field: func(c *Config) any { return &c.Master.CodeAfter },
-		doc: "A full volume that has had no writes for this long is erasure-coded into shards on three or more\nhosts. The shards take at most 1.5 times the volume's size, instead of two or three full copies,\nand survive the loss of as many hosts as the copies did. The default, \"0s\", means never; \"weedd\ncode\" does it on demand. Use the same value on every master."},
+		doc: "A full volume that has had no writes for this long is erasure-coded into shards on three or more\nhosts. The shards take at most 1.5 times the volume's size, instead of two or three full copies,\nand survive the loss of as many hosts as the copies did. Disks with under a quarter free do not\nwait that long. The default, \"0s\", means never; \"weedd\ncode\" does it on demand. Use the same value on every master."},
 	{name: "master.code_collections", live: true, sample: `["photos", "(default)"]`, field: func(c *Config) any { return &c.Master.CodeCollections },
 		doc: "Apply code_after only to these collections; an empty list means all. \"(default)\" stands for the\nunnamed collection."},
 	{name: "master.code_shards", live: true, sample: `"4+2"`, field: func(c *Config) any { return &c.Master.CodeShards },

@@ -61,10 +61,11 @@ func firstCopy(t *testing.T, disks int, size int64, clients int) {
 	h.startWhole()
 	usable := must(view(t.Context(), h.node))(t).Space.Usable
 	began := time.Now()
-	fitted := h.fillToRefusal(clients).bytes()
-	share := float64(fitted) / guideFigure(disks, size)
-	t.Logf("%d MiB fitted in %v, %.1f %% of the guide's figure; the empty store had %d MiB of usable space",
-		fitted>>20, time.Since(began).Round(time.Second), 100*share, usable>>20)
+	untilRefusal, _ := h.uploadUntilRefusal(clients)
+	share := float64(untilRefusal.bytes()) / guideFigure(disks, size)
+	t.Logf("the first refusal came after %d MiB and %v, at %.1f %% of the guide's figure", untilRefusal.bytes()>>20, time.Since(began).Round(time.Second), 100*share)
+	fitted := untilRefusal.bytes() + h.fillToRefusal(clients).bytes()
+	t.Logf("%d MiB have fitted; the empty store had %d MiB of usable space", fitted>>20, usable>>20)
 	if size >= promisedDisk && share < promisedShare {
 		t.Errorf("the store has taken less than %.0f %% of the guide's figure", 100*promisedShare)
 	}
@@ -138,8 +139,26 @@ type fillers []string
 
 func (f fillers) bytes() int64 { return int64(len(f)) * fillerSize }
 
-// fillToRefusal has clients upload without retries, until one gets 507. Any other failure ends the test.
+// fillToRefusal has clients upload until one gets 507.
 func (h sizedHost) fillToRefusal(clients int) (stored fillers) {
+	h.t.Helper()
+	const maxFruitless = 10
+	for fruitless := 0; fruitless < maxFruitless; {
+		more, isFull := h.uploadUntilRefusal(clients)
+		stored = append(stored, more...)
+		if isFull {
+			return stored
+		}
+		if len(more) == 0 {
+			fruitless++
+		}
+	}
+	h.t.Fatal("the store neither takes uploads nor says that it is full")
+	return nil
+}
+
+// uploadUntilRefusal has clients upload without retries, until one gets 507 or is told to slow down. Any other failure ends the test.
+func (h sizedHost) uploadUntilRefusal(clients int) (stored fillers, isFull bool) {
 	h.t.Helper()
 	client := s3.New(h.sdk().Options(), func(o *s3.Options) { o.Retryer = aws.NopRetryer{} })
 	content := randomBytes(fillerSize)
@@ -164,9 +183,11 @@ func (h sizedHost) fillToRefusal(clients int) (stored fillers) {
 		})
 	}
 	uploads.Wait()
-	if response, ok := errors.AsType[*awshttp.ResponseError](failures[0]); !ok || response.HTTPStatusCode() != http.StatusInsufficientStorage {
+	response, ok := errors.AsType[*awshttp.ResponseError](failures[0])
+	isFull = ok && response.HTTPStatusCode() == http.StatusInsufficientStorage
+	if !isFull && !strings.Contains(failures[0].Error(), "SlowDown") {
 		h.t.Fatalf("after %d MiB: %v", stored.bytes()>>20, failures[0])
 	}
-	h.t.Logf("the first refusal: %v", failures[0])
-	return stored
+	h.t.Logf("refused after %d MiB: %v", stored.bytes()>>20, failures[0])
+	return stored, isFull
 }

@@ -68,7 +68,8 @@ func year(t *testing.T) {
 	if whenOld.bytes < whenNew.bytes*95/100 {
 		t.Error("the store takes less than 95 % of what it took when new")
 	}
-	if whenOld.volumes > whenNew.volumes*3/2 || whenOld.descriptors > whenNew.descriptors*3/2 || whenOld.memory > whenNew.memory*2 {
+	// Each of the two fills adds small volumes (limit 21).
+	if whenOld.volumes > whenNew.volumes*2 || whenOld.descriptors > whenNew.descriptors*2 || whenOld.memory > whenNew.memory*2 {
 		t.Error("volumes, descriptors or memory have piled up")
 	}
 }
