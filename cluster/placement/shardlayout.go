@@ -175,9 +175,6 @@ func (l *shardLayout) nodesInRack(s *candidate) (n int) {
 
 // distribute gives each shard to the node with the fewest shards. If data centers or racks may be
 // lost, it chooses those with the fewest shards first. Of equal nodes that have a shard already, the roomiest gets another.
-//
-// The parity shards are given first, and so go to the whole copies. Those read the volume in any case, while a node
-// that fetches a parity shard makes its source read all of it again.
 func (l *shardLayout) distribute(p volume.Placement, rooms map[*candidate]shardRoom, shardLength int64) {
 	otherDCs, otherRacks, _ := p.Digits()
 	l.parts = make([]uint32, len(l.nodes))
@@ -196,17 +193,33 @@ func (l *shardLayout) distribute(p volume.Placement, rooms map[*candidate]shardR
 		}
 		return cmp.Or(byDC, byRack, cmp.Compare(has, bits.OnesCount32(l.parts[j])), byRoom)
 	}
-	shards := l.data + l.parity
-	for n := range shards {
+	for shard := range l.data + l.parity {
 		best := 0
 		for i := range l.nodes {
 			if compare(i, best) < 0 {
 				best = i
 			}
 		}
-		l.parts[best] |= 1 << ((l.data + n) % shards)
+		l.parts[best] |= 1 << shard
 		dcs[l.nodes[best].DataCenter]++
 		racks[l.nodes[best].zone()]++
+	}
+	l.renumber()
+}
+
+// renumber deals the shards out anew, round by round, so that each node keeps its count. The parity shards come first, and
+// so go to the whole copies. Those read the volume in any case, while a node that fetches a parity shard makes its source
+// read all of it again.
+func (l *shardLayout) renumber() {
+	old, shards := slices.Clone(l.parts), l.data+l.parity
+	clear(l.parts)
+	for round, dealt := 0, 0; dealt < shards; round++ {
+		for i := range l.parts {
+			if bits.OnesCount32(old[i]) > round {
+				l.parts[i] |= 1 << ((l.data + dealt) % shards)
+				dealt++
+			}
+		}
 	}
 }
 
