@@ -109,7 +109,9 @@ func (t *term) addDeletedObjects(v *cluster.View) {
 	if blobs.Degraded > 0 { // such a volume is not compacted
 		return
 	}
-	share := min(float64(objects.GarbageBytes)/float64(max(blobs.Bytes, 1)), 1)
+	// The volumes may report blobs as deleted before the metadata stops counting them.
+	waiting := min(objects.GarbageBytes, max(blobs.Bytes-blobs.Garbage-objects.Bytes, 0))
+	share := float64(waiting) / float64(max(blobs.Bytes, 1))
 	freed := int64(share * float64(blobs.Disk))
 	v.Space.Freeable += freed
 	v.Space.Available += freed

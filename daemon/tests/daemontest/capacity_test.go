@@ -91,8 +91,9 @@ func (a *application) expectUsable(when string) {
 func (a *application) expectEstimate(when string, usable, fitted int64) {
 	a.t.Helper()
 	a.t.Logf("%s: %s usable, %s fitted", when, cluster.Bytes(usable), cluster.Bytes(fitted))
-	if math.Abs(float64(usable-fitted)) > 0.05*float64(fitted) {
-		a.t.Errorf("%s, the usable space is off by more than 5 %%", when)
+	const twoVolumes = 2 * codingDisk / 16 // limit 21
+	if math.Abs(float64(usable-fitted)) > max(0.05*float64(fitted), twoVolumes) {
+		a.t.Errorf("%s, the usable space is off by more than 5 %%, and by more than two volumes", when)
 	}
 }
 

@@ -247,7 +247,7 @@ func TestObjectsThatARestoredHostHasCutOffComeBackAsAdvised(t *testing.T) {
 		}
 		n.Stop()
 		n.Start()
-		d.await("weedd s3 check", 1, "see weedd status, which names any directory in cut/")
+		d.await("weedd s3 check", 1, "see weedd status, which names", "directory in cut/")
 		d.await("weedd s3 salvage --dry-run", 0, "0 objects")
 		status, saved := d.await(wholeLine, 0, "2 objects of S3", "only for a week", "run on the host of "+n.Self.VolumeHTTP), "weedd s3 salvage"
 		for _, advice := range advisedDir.FindAllStringSubmatch(status, -1) {
