@@ -152,7 +152,7 @@ const retryPause = 100 * time.Millisecond
 // at any refusal, with errNoPlace.
 func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bool) (*choices, *volume.Entry, error) {
 	var why error // of the last growth that has ended
-	leaderHasVolume := false
+	leaderHasVolume, began := false, time.Now()
 	var awaited *growRun // the growth in which this request counts as a waiter
 	defer func() { m.releaseGrow(awaited) }()
 	for ctx.Err() == nil {
@@ -184,6 +184,9 @@ func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bo
 			why, leaderHasVolume = run.err, run.err == nil
 			if errors.Is(why, errNoPlace) || isPermanent(why) && !c.mayBecomeWritable(req) {
 				return nil, nil, why
+			}
+			if errors.Is(why, volume.ErrRoomComing) && m.hasWaitedEnough(req, began) {
+				return nil, nil, fmt.Errorf("%w: no writable volume: %v", volume.ErrBusy, why)
 			}
 			c.wait(ctx, retryPause) // a new volume may reach this master's catalog a moment later
 		case <-c.catChanged:

@@ -158,16 +158,10 @@ func (m *Master) SetHold(d time.Duration) { m.hold.Store(int64(d)) }
 // withHoldLimit limits a request to Options.Hold without progress, and to the lifetime of m. The timer and the
 // contexts are set up lazily, because most requests never wait.
 func (m *Master) withHoldLimit(ctx context.Context) (context.Context, context.CancelFunc) {
-	return m.withRestOfHold(ctx, 0)
-}
-
-// withRestOfHold is withHoldLimit for a request that has waited already. It keeps half of Options.Hold, which outlasts a failover.
-func (m *Master) withRestOfHold(ctx context.Context, waited time.Duration) (context.Context, context.CancelFunc) {
 	return progress.LazyContext(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
 		ctx, cancelCause := context.WithCancelCause(ctx)
 		stop := context.AfterFunc(m.ctx, func() { cancelCause(context.Cause(m.ctx)) })
-		hold := time.Duration(m.hold.Load())
-		ctx, cancel := progress.LimitBy(ctx, m.opt.OwnDisks, max(hold-waited, hold/2))
+		ctx, cancel := progress.LimitBy(ctx, m.opt.OwnDisks, time.Duration(m.hold.Load()))
 		return ctx, func() {
 			stop()
 			cancel()

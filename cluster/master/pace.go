@@ -119,3 +119,10 @@ func (p *pacer) isRoomComing() bool {
 	defer p.mu.Unlock()
 	return p.pace.Rate > 0
 }
+
+// hasWaitedEnough reports whether an upload that has waited for its turn, and since began for room, is to be told to slow
+// down. The first wait counts, but leaves half of Options.Hold for the second.
+func (m *Master) hasWaitedEnough(req Request, began time.Time) bool {
+	hold := time.Duration(m.hold.Load())
+	return req.waited > 0 && time.Since(began) >= max(hold-req.waited, hold/2)
+}

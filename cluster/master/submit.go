@@ -24,7 +24,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 	if !volume.IsReserved(req.Spec.Collection) {
 		req = m.AwaitTurn(ctx, req, int64(len(n.Data)))
 	}
-	ctx, cancel := m.withRestOfHold(ctx, req.waited)
+	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	req.from = m.opt.Self
 	if len(n.Data) <= maxStreakFile { // small uploads in a row go to one primary, and share fsyncs
