@@ -128,11 +128,12 @@ func (r *roomMaker) hasLatelyRun(now time.Time) bool {
 }
 
 // holdsBackGrowth reports whether an upload that finds no open volume is to wait for one that lacks only room, instead of
-// getting a new one, which would stay for good. It waits while room is coming, and for forecastLag at most.
+// getting a new one, which would stay for good. It waits only during rewrites, which fill disks in turn, and for
+// forecastLag at most.
 func (r *roomMaker) holdsBackGrowth(view placement.View, spec volume.Spec, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.work.IsComing() || placement.CountWithoutRoom(view, spec) == 0 {
+	if r.rewrites.gain == 0 || placement.CountWithoutRoom(view, spec) == 0 {
 		return false
 	}
 	if now.Sub(r.heldBackAt) > 2*forecastLag {

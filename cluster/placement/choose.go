@@ -169,9 +169,12 @@ func ChooseNodes(v View, req GrowRequest) ([]volume.NodeID, error) {
 }
 
 // chooseNodes picks the nodes for one new volume, the primary first; see ChooseNodes. It tries
-// nodes with spare space, then all nodes with a free slot, then fewer nodes than the placement
+// the roomiest nodes, those with spare space, then all nodes with a free slot, then fewer nodes than the placement
 // asks for if the others are only down.
 func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
+	if nodes := c.findFullLayout(req, c.roomiestFor(req.Spec)); nodes != nil {
+		return nodes, nil
+	}
 	if nodes := c.findFullLayout(req, func(s *candidate) bool { return s.hasSpareSpace(req.Spec.Disk) }); nodes != nil {
 		return nodes, nil
 	}

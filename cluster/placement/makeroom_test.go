@@ -218,6 +218,14 @@ func TestATightStoreCreatesNoVolumesAheadOfNeed(t *testing.T) {
 	}
 }
 
+func TestANewVolumeOfATightStoreGoesToTheRoomiestDisks(t *testing.T) {
+	t.Parallel()
+	nodes, err := placement.ChooseNodes(hostWithRoom(1, 20, 2, 25, 3, 10), placement.GrowRequest{Spec: volume.Spec{Placement: 2}})
+	if got := slices.Sorted(slices.Values(nodes)); err != nil || !slices.Equal(got, []volume.NodeID{"b", "d", "f"}) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
 func TestShardsReturnToAReplacedDiskOfAFullStore(t *testing.T) {
 	t.Parallel()
 	v := hostWithRoom(0, 0, 0, 0, 0, 8)

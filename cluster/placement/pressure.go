@@ -78,6 +78,32 @@ func (p *planner) uploadRoomFor(spec volume.Spec) uploadRoom {
 	return room
 }
 
+// roomiestFor returns which nodes are best for a new volume of spec: those with room for a full one on a disk that is
+// not nearly full. If too few have that much, it is those with the most room, so that the disks fill up together.
+func (c *candidates) roomiestFor(spec volume.Spec) func(*candidate) bool {
+	roomOn := func(s *candidate) (room int64) {
+		for _, d := range s.Disks {
+			if d.Disk == spec.Disk && s.acceptsCopies() && s.dirTakesCopies(d) {
+				kept := int64(d.KeptB) // as much as a full volume has
+				room = max(room, roomBeside(d, 0)-kept-s.incoming)
+				if room >= kept && !usedAbove(d, highWatermark) {
+					return math.MaxInt64
+				}
+			}
+		}
+		return room
+	}
+	var rooms []int64
+	for _, s := range c.all {
+		rooms = append(rooms, roomOn(s))
+	}
+	slices.Sort(rooms)
+	return func(s *candidate) bool {
+		enough := rooms[max(len(rooms)-spec.Placement.Copies(), 0)]
+		return s.hasFreeSlot(spec.Disk) && roomOn(s) >= enough
+	}
+}
+
 // evenShare returns how large each of so many pieces can be, if no two may lie on the same place. The room of a place
 // that is much larger than the others is of no use.
 func evenShare(rooms []int64, pieces int) int64 {
