@@ -47,8 +47,7 @@ func (t *term) orderRewritesLocked(view placement.View, code placement.CodeSetti
 		if r.Waits != "" || t.checkRewriteSupported() != nil { // it cannot begin now, or a master is too old
 			continue
 		}
-		mustWait := r.RunsAlone && load.running > 0
-		due := r.NeedsSpace || r.HasGarbage && !mustWait
+		due := r.NeedsSpace || r.HasGarbage
 		if r.Damaged {
 			c.damagedSince[e.Volume] = cmp.Or(damagedBefore[e.Volume], now)
 			due = due || now.Sub(c.damagedSince[e.Volume]) >= rewriteDamagedAfter
@@ -59,7 +58,8 @@ func (t *term) orderRewritesLocked(view placement.View, code placement.CodeSetti
 		}
 		last := c.runs[e.Volume]
 		wanted := requested || (due && !last.rewriteInBackoff(r, now))
-		if !wanted || last.isUnderWay() {
+		lacksRoomYet := r.AwaitsShards || r.RunsAlone && load.running > 0
+		if !wanted || last.isUnderWay() || lacksRoomYet {
 			continue
 		}
 		if r.PrimaryStep != nil { // the primary must be one of the copies that get the new files

@@ -45,7 +45,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	if lacksTwoDisksWithRoom(v) {
 		others = slices.DeleteFunc(others, func(p cluster.ViewProblem) bool { return problemType(p.Type) == uploadsRefused })
 		problems = append(problems, withFirstStep(warnProblem(uploadsRefused, "uploads are refused: they need two disks that work and have room"),
-			"bring back or replace a disk that is out of use, or make room on a full one"))
+			"bring back or replace a disk that is out of use, or add one; deleting frees no space in volumes that lack a copy"))
 	}
 	for _, d := range v.Disks.Disks {
 		if d.OldClone {

@@ -539,7 +539,7 @@ func TestNoDrainIsAdvisedForAFaultyDiskAmongOtherHosts(t *testing.T) {
 func TestAFullDiskBesideALostOneRefusesUploads(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := onDisks(t, 1, "a", "b", "c")
-		isRefused := advises("or make room on a full one")
+		isRefused := advises("deleting frees no space in volumes that lack a copy")
 		l.kill("a")
 		l.setDisk("a", cluster.DiskMissing)
 		l.sees("two disks are enough", func(all []cluster.ViewProblem) bool { return advises("weedd disk replace")(all) && !isRefused(all) })

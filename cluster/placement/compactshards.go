@@ -21,8 +21,9 @@ type Rewrite struct {
 	Damaged, NeedsSpace bool
 	// HasGarbage says that it has all its shards, and enough garbage for the GarbageRule, or for a store that is tight.
 	HasGarbage bool
-	// RunsAlone says that its copies take room which a tight store has only once.
-	RunsAlone bool
+	// RunsAlone says that its copies take room which a tight store has only once. AwaitsShards says that the copies of
+	// another volume have that room until they are in shards. Both hold also if an operator asks for the rewrite.
+	RunsAlone, AwaitsShards bool
 	// MayNotFit says that a chosen copy seems to lack the space even for the live files.
 	MayNotFit   bool
 	PrimaryStep *Step  // makes one of the chosen copies the primary first; nil if one is
@@ -49,9 +50,15 @@ func PlanRewrites(v View, settings Settings, code CodeSettings, share float64) (
 		}
 		r.Waits = p.draftOf(vol).planRewrite(&r)
 		r.HasGarbage = r.HasGarbage && !r.MayNotFit && p.shardsNeedNothing(vol) && !vol.hasBadFiles()
-		if r.HasGarbage && vol.growsByRewrite() {
-			r.HasGarbage = p.leavesRoomForShards(vol, r.Order.Copies)
-			r.RunsAlone = !r.Damaged && p.uploadRoomFor(vol.Entry.Spec).isTight()
+		if vol.growsByRewrite() && !r.Damaged && !r.NeedsSpace {
+			leavesRoom := p.leavesRoomForShards(vol, r.Order.Copies)
+			r.HasGarbage = r.HasGarbage && leavesRoom
+			if p.returnsToShards(vol, code) && p.isPressed(vol) {
+				r.RunsAlone, r.AwaitsShards = p.uploadRoomFor(vol.Entry.Spec).isTight(), hasQueue() || code.AwaitsRoom && !leavesRoom
+				if !leavesRoom && !r.AwaitsShards {
+					r.Waits = cmp.Or(r.Waits, "its copies would leave no room for its new shards")
+				}
+			}
 		}
 		out = append(out, r)
 	}

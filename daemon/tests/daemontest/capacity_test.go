@@ -176,6 +176,24 @@ func TestAStoreFullOfOpenVolumesFreesItself(t *testing.T) {
 	}, func(_ int, cfg *config.Config) { cfg.Master.CodeAfter, cfg.S3.GarbageAfter = 0, 5*time.Second })
 }
 
+func TestACompactionByHandLeavesAFullStoreItsReserves(t *testing.T) {
+	skipIfShort(t)
+	inCodingStore(t, codingStore{6, 8}, func(a *application) {
+		a.fill()
+		full := a.bytes()
+		a.keep(len(a.stored) * 97 / 100)
+		a.settledView()
+		if err := a.c.Weedd("s3 compact --master " + a.node(0).Self.MasterHTTP).Want(0, "freed"); err != nil {
+			a.t.Fatal(err)
+		}
+		if v := a.settledView(); v.Coding.Plain.Bytes > 4*codingDisk/16 || v.Coding.Short > 0 {
+			a.t.Errorf("volumes stay in copies: %+v", v.Coding)
+		}
+		a.fill()
+		a.expectShare("of what it took before", a.bytes(), full, 0.98)
+	})
+}
+
 func TestCodingGoesOnAfterADeadDiskAndANewLeader(t *testing.T) {
 	skipIfShort(t)
 	s := codingStore{6, 8}

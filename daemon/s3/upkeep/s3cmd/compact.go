@@ -29,8 +29,9 @@ must still wait, and why.
 
 An erasure-coded volume is converted back to full copies when it is rewritten, until
 master.code_after has passed. With little deleted data these take more space, so a nearly
-full store may refuse uploads meanwhile. A volume is skipped unless all its copies are in
-sync, so run this while "weedd status --whole" succeeds.` + adminHelp,
+full store rewrites one volume after another, and slows uploads meanwhile. A volume is
+skipped unless all its copies are in sync, so run this while
+"weedd status --whole" succeeds.` + adminHelp,
 		Example: `  weedd s3 compact`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.call(cmd, func(c *admin.Cluster) error { return compact(cmd.Context(), c, cmd.OutOrStdout()) })
