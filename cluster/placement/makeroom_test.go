@@ -112,6 +112,16 @@ func TestTheRoomiestDisksGetASecondShardAndWholeCopiesTheParity(t *testing.T) {
 	}
 }
 
+func TestNoNodeOfALargeRackJoinsWithoutAShard(t *testing.T) {
+	t.Parallel()
+	v := hostWithRoom(100, 100, 100, 100, 100, 100)
+	v.Nodes[1].Rack, v.Nodes[2].Rack = "s", "t"
+	written(&v, "ab").Entry.Spec.Placement = place(t, "010")
+	if got := begun(v, placement.CodeSettings{IdleAfter: time.Hour, Data: 4, Parity: 2}); len(got) != 1 || !matches(got[0], "4+2: a1 b2 c2 1") {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestOneVolumeOfAPressedDiskIsCodedBesideARepair(t *testing.T) {
 	t.Parallel()
 	for room, want := range map[int]int{100: 1, 300: 0} {

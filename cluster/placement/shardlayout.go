@@ -106,6 +106,7 @@ func (p *planner) placeShards(l shardLayout, vol *Volume, rooms map[*candidate]s
 			why = l.whyTooFewNodes(e.Spec.Placement, p) + withoutRoom
 		case tooFull >= 0:
 			why = fmt.Sprintf("node %s has too little free space for %s of %d bytes", l.nodes[tooFull].ID, volume.Count(bits.OnesCount32(l.parts[tooFull]), "shard"), shardLength)
+		case best.nodes != nil && slices.Contains(l.parts, 0): // the rack of the last node has no shard left for it
 		case best.nodes == nil || survivesExtra || isPressed:
 			best = shardLayout{data: l.data, parity: l.parity, nodes: slices.Clone(l.nodes), parts: l.parts}
 		}
