@@ -103,6 +103,9 @@ func (m *Master) store(ctx context.Context, req Request, n *needle.Needle) (stor
 			continue
 		}
 		m.abandonUpload(a, err)
+		if ctx.Err() != nil && volume.IsAny(last, volume.ErrNoSpace, volume.ErrRoomComing) { // the hold has cut this attempt short
+			break
+		}
 		switch {
 		case !errors.Is(err, volume.ErrNoSpace), m.pacer.isRoomComing():
 			fullSince = time.Time{}

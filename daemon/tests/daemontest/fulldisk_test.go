@@ -358,8 +358,10 @@ func (d smallDisks) keepsItsPromise(t *testing.T) {
 		if d.shards {
 			a.write(func(writer, turn int) (int, bool) { i := turn*d.writers + writer; return i, i < d.half() })
 			a.awaitShards()
+			a.retries = 9 // the last few percent take long (limit 21)
 		}
 		a.fill()
+		a.retries = 1
 		t.Logf("full at %d%% of live data", 100*len(a.stored)*d.object*d.copies()/d.nodes/int(d.disk))
 		if len(a.stored) <= d.half() {
 			t.Fatalf("the disks are full with %d objects, and half of them is %d", len(a.stored), d.half())
