@@ -228,7 +228,7 @@ func (s Settings) allowedOpen(spec volume.Spec) int { return max(maxOpen, s.writ
 func (p *planner) closeForRoom(open []*Volume, code CodeSettings, deletedBytes func() int64) []Step {
 	for _, vol := range open {
 		room, limit := p.uploadRoomFor(vol.Entry.Spec), p.sizeLimit(vol)
-		if float64(vol.size()) <= room.volumes*float64(limit) || !p.isPressed(vol) || !p.isWorthClosing(vol, code) {
+		if !p.exceedsRoom(vol) || !p.isWorthClosing(vol, code) {
 			continue
 		}
 		if deletedBytes() > max(room.bytes, limit/smallVolumeDivisor) {
@@ -237,6 +237,11 @@ func (p *planner) closeForRoom(open []*Volume, code CodeSettings, deletedBytes f
 		return []Step{p.closingStep(vol, "the disks are nearly full")}
 	}
 	return nil
+}
+
+// exceedsRoom reports whether vol is on a pressed disk, and larger than the room that each disk has left.
+func (p *planner) exceedsRoom(vol *Volume) bool {
+	return p.isPressed(vol) && float64(vol.size()) > p.uploadRoomFor(vol.Entry.Spec).volumes*float64(p.sizeLimit(vol))
 }
 
 // isWorthClosing reports whether an open volume is large enough for shards, and the nodes could take them.
@@ -266,6 +271,9 @@ func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
 	spec := vol.Entry.Spec
 	if !p.settings.putsIntoShards(spec) || vol.Entry.Form == volume.FormPlain || p.isSmall(vol) {
 		return false
+	}
+	if p.exceedsRoom(vol) { // closeForRoom would close it again
+		return true
 	}
 	isLarge := vol.size() >= p.sizeLimit(vol)/3
 	if isLarge && p.uploadRoomFor(spec).isTight() {

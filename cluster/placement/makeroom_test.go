@@ -183,6 +183,22 @@ func TestAnOpenVolumeIsClosedOnlyWhenNothingElseFreesRoom(t *testing.T) {
 	}
 }
 
+func TestAVolumeThatWasClosedForRoomStaysClosed(t *testing.T) {
+	t.Parallel()
+	for room, reopened := range map[int]int{5: 0, 25: 1} {
+		v := hostWithRoom(slices.Repeat([]int{room}, 6)...)
+		opened(&v, "abc", 8*gib)
+		vol := &v.Volumes[0]
+		vol.Entry.State, vol.Entry.Generation = volume.StateFull, 1
+		for _, c := range vol.Copies {
+			c.Report.Generation = 1
+		}
+		if steps := placement.Reconcile(v, placement.Settings{IntoShards: true}); len(steps) != reopened {
+			t.Errorf("with %d GiB: %+v", room, steps)
+		}
+	}
+}
+
 func TestShardsAreRewrittenForLessGarbageAsRoomRunsOut(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

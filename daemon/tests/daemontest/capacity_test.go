@@ -61,7 +61,7 @@ func (a *application) fillWithoutRetries() {
 // settledView returns the view once no volume has changed for ten seconds.
 func (a *application) settledView() (v cluster.View) {
 	sameEntry := func(a, b cluster.ViewVolume) bool { return a.Entry.Version == b.Entry.Version }
-	for {
+	for range 60 {
 		before := a.c.AwaitWhole()
 		time.Sleep(10 * time.Second)
 		v = a.c.AwaitWhole()
@@ -69,6 +69,8 @@ func (a *application) settledView() (v cluster.View) {
 			return v
 		}
 	}
+	a.t.Fatal("volumes have not stopped changing in ten minutes")
+	return v
 }
 
 func (a *application) expectShare(what string, got, of int64, least float64) {
