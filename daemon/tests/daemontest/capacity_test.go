@@ -185,7 +185,7 @@ func TestACompactionByHandLeavesAFullStoreItsReserves(t *testing.T) {
 		full := a.bytes()
 		a.keep(len(a.stored) * 97 / 100)
 		a.settledView()
-		if err := a.c.Weedd("s3 compact --master " + a.node(0).Self.MasterHTTP).Want(0, "freed"); err != nil {
+		if err := a.c.Weedd("s3 compact --master "+a.node(0).Self.MasterHTTP).Want(0, "freed"); err != nil {
 			a.t.Fatal(err)
 		}
 		if v := a.settledView(); v.Coding.Plain.Bytes > 4*codingDisk/16 || v.Coding.Short > 0 {
