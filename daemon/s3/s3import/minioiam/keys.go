@@ -273,6 +273,8 @@ const (
 	doubtOfOwnPolicy = "It is a service account of %q with a policy of its own. " +
 		"The key may do what both allow, or less where their wildcards, NotResource or conditions overlap. " +
 		"It will not follow changes of that user."
+	doubtOfFurtherKey = "It will not follow changes of %q: its service accounts go on working " +
+		"if you disable, narrow or remove only that user."
 	doubtOfVersion = "Its policy has no Version. Older releases of MinIO refuse such an account everything, " +
 		"while here the policy would be in force."
 	doubtOfUnknownExpiry = "The export does not say whether it expires, and the source does not tell. " +
@@ -307,6 +309,9 @@ func (e *Export) add(h holder) {
 		key := keyWith(name, accessKeys)
 		key.OwnerlessBuckets = isOwnerless
 		rights := e.rightsOf(h, name, copies, doubts)
+		if i > 0 && e.shared != nil { // 0.5.0 enabled such a key
+			rights.doubts = append(slices.Clone(rights.doubts), fmt.Sprintf(doubtOfFurtherKey, h.name))
+		}
 		if !h.disabled {
 			e.noteLossesOfKey(name, rights)
 		}
@@ -344,8 +349,8 @@ func (e *Export) refuseUnusable(accessKeys []metadata.AccessKey) (usable []metad
 // nameOfKey returns the name of the holder's key i, from 0, and why that is not the holder's own.
 func (h holder) nameOfKey(i int) (name string, notes []string) {
 	if i > 0 {
-		note := fmt.Sprintf("It has further service accounts of %q, since a key has at most %d access keys. "+
-			"Change and disable these keys together.", h.name, metadata.MaxAccessKeysOfKey)
+		note := fmt.Sprintf("It has further service accounts of %q, since a key has at most %d access keys.",
+			h.name, metadata.MaxAccessKeysOfKey)
 		return miniopolicy.NameFor(fmt.Sprintf("%s %d", h.name, i+1)), []string{note}
 	}
 	name = miniopolicy.NameFor(h.name)
@@ -376,6 +381,9 @@ type keyRights struct {
 	howToSee         string // commands
 }
 
+const warningOfCopies = "Key %s has copies of its policies, and is in no group, so it keeps its rights " +
+	"when you change a named policy or a group. To narrow it, use weedd s3 key policy, not mc."
+
 // rightsOf shares the holder's policies if the key can. Otherwise it gives it the copies, with their doubts.
 func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy, doubts []string) keyRights {
 	if s, can := e.share(h, keyName); can {
@@ -388,11 +396,15 @@ func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy,
 			howToSee: "weedd s3 key list, and weedd s3 policy show NAME",
 		}
 	}
+	warnings := metadata.DenialWarnings(keyName, copies)
+	if e.shared != nil && h.isUser && len(copies) > 0 {
+		warnings = append(warnings, fmt.Sprintf(warningOfCopies, keyName))
+	}
 	return keyRights{
 		own:      copies,
 		inForce:  h.policies,
 		doubts:   doubts,
-		warnings: metadata.DenialWarnings(keyName, copies),
+		warnings: warnings,
 		howToSee: "weedd s3 key policy list " + keyName + " --json",
 	}
 }

@@ -125,7 +125,7 @@ func TestKeysMayDoWhatTheirUsersMight(t *testing.T) {
 		{"writer", Added, "PutObject photos/a, CreateBucket new, DeleteBucket photos, GetObjectAcl photos/a, !PutObjectAcl photos/a, !PutBucketAcl photos, !PutBucketWebsite photos"},
 		{"boss", Added, "PutBucketPolicy photos"},
 		{"reader", Added, "GetObject photos/a, GetObjectVersion photos/a, !ListBucket photos, !PutObject photos/a, !CreateBucket new"},
-		{miniopolicy.NameFor("reader 2"), Added, "GetObject photos/a, !PutObject photos/a"},
+		{miniopolicy.NameFor("reader 2"), Disabled, "GetObject photos/a, !PutObject photos/a"},
 		{miniopolicy.NameFor(`corp\ann`), Added, "GetObject photos/a"},
 		{"doctor", Added, "!GetObject photos/a"},
 		{"nobody", Added, "!GetObject photos/a, !CreateBucket new"},
@@ -228,13 +228,13 @@ func TestApplicationsKeepTheirSecretsAndTheReportHasNone(t *testing.T) {
 	report := fmt.Sprint(result)
 	for _, want := range []string{
 		"umlaut refused", "A secret must have", "An access key must have", "root user", "admin:*", "s3:ListenBucketNotification",
-		"aws:UserAgent", "weedd s3 key enable agent", `disabled group "closed"`, "matches the bucket itself", `not imported, such as "photos"`,
+		"aws:UserAgent", "weedd s3 key enable agent", `not follow changes of "reader"`, `disabled group "closed"`, "matches the bucket itself", `not imported, such as "photos"`,
 	} {
 		if !strings.Contains(report, want) {
 			t.Errorf("the report lacks %q", want)
 		}
 	}
-	if strings.Contains(report, "made-up") || result.Problems() != 6 || t.Failed() {
+	if strings.Contains(report, "made-up") || result.Problems() != 7 || t.Failed() {
 		t.Errorf("%d problems: %s", result.Problems(), report)
 	}
 }
@@ -478,6 +478,22 @@ func TestNotesThatOpenAccessAreWarnings(t *testing.T) {
 		warnings := slices.DeleteFunc(result.Warnings, func(w string) bool { return strings.HasPrefix(w, "This store has") })
 		if got := strings.Join(warnings, " "); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: the warnings are %q", more, got)
+		}
+	}
+}
+
+func TestAUserThatGetsCopiesOfItsPoliciesIsAWarning(t *testing.T) {
+	for _, count := range []int{metadata.MaxGroupsOfKey, metadata.MaxGroupsOfKey + 1} {
+		var groups []string
+		for i := range count {
+			groups = append(groups, fmt.Sprintf(`"g%d": {"status": "enabled", "members": ["u"]}`, i))
+		}
+		result := newLab(t).apply(exportWith(t, files{
+			"groups": "{" + strings.Join(groups, ",") + "}", "policies": `{"p": {"Statement": [` + allowAll + `]}}`,
+		}), false)
+		isWarned := slices.Contains(result.Warnings, fmt.Sprintf(warningOfCopies, "u"))
+		if isWarned != (count > metadata.MaxGroupsOfKey) {
+			t.Errorf("in %d groups: %q", count, result.Warnings)
 		}
 	}
 }
