@@ -214,6 +214,14 @@ var nodeCases = []problemCase{
 		l.disks(withRoom(taken+taken/10), "a")
 		return l, func() { l.disks(withRoom(taken+taken/8), "a") }
 	}},
+	{is: "nearly-full", when: "beside a full disk", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a", "b")
+		for _, id := range []volume.NodeID{"a", "b"} {
+			l.disks(200*int64(len(l.on(id)))*4/3+50, id) // room for the compactions, and for 50 bytes
+		}
+		l.reports("b", func(r *volume.Report) { r.Disks[0].Full, r.Disks[0].Fenced = true, "no room" })
+		return l, func() { l.disks(10_000, "a") }
+	}},
 	{is: "uploads-refused", when: "with full disks", says: "free space", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.reports("a", func(r *volume.Report) {

@@ -145,12 +145,12 @@ func (t *term) mainSpec(cat *catalog.Catalog, v *cluster.View, usual volume.Plac
 	return volume.Spec{Collection: ofS3, Placement: cat.Replication(ofS3, t.opt.DefaultReplication)}
 }
 
-// nearlyFullProblems warns when nine tenths of what uploads can fill are taken. A node that is down, and a disk
-// that is full or faulty, have problems of their own.
+// nearlyFullProblems warns when nine tenths of what uploads can fill are taken. A node that is down, and a faulty
+// disk, have problems of their own.
 func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
-	isUnsized := func(d volume.DiskReport) bool { return d.AllB == 0 }
+	isUnsizedOrFaulty := func(d volume.DiskReport) bool { return d.AllB == 0 || d.Trouble() != "" && !d.Full }
 	isInDoubt := func(n cluster.ViewNode) bool {
-		return !n.Alive || n.Unheard() || hasDiskTrouble(n) || slices.ContainsFunc(n.Disks, isUnsized)
+		return !n.Alive || n.Unheard() || slices.ContainsFunc(n.Disks, isUnsizedOrFaulty)
 	}
 	isGone := func(n cluster.ViewNode) bool { return !n.Alive && isDrained(v, n.ID) }
 	nodes := slices.DeleteFunc(slices.Clone(v.Nodes), isGone)
