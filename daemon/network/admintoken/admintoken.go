@@ -81,14 +81,20 @@ func findUsualFiles() (paths []string) {
 	return paths
 }
 
-// CheckPrivate returns a warning if every user can read the token in a file, as on a file system without modes.
+// CheckPrivate returns a warning if other users can read the token in a file, as on a file system without modes.
 func CheckPrivate(path string) string {
-	if !readFile(path).isPublic {
+	var who string
+	switch f := readFile(path); {
+	case f.isPublic:
+		who = "every user of this host"
+	case f.isShared:
+		who = "every member of the file's group"
+	default:
 		return ""
 	}
-	return fmt.Sprintf("every user of this host can read the admin's token in %s, and so be an admin; %s; "+
+	return fmt.Sprintf("%s can read the admin's token in %s, and so be an admin; %s; "+
 		"if the store has no cluster key, then delete that file while weedd is stopped, to get a new token",
-		path, vfs.HowToMakePrivate(path, nil, 0o600))
+		who, path, vfs.HowToMakePrivate(path, nil, 0o600))
 }
 
 // Read returns the token in a file, and the file's owner. It returns "" if it cannot read one, or if every user can.
@@ -105,6 +111,7 @@ type foundFile struct {
 	path, token string
 	owner       int
 	isPublic    bool // every user can read or change it
+	isShared    bool // its group can read it
 }
 
 // readFile returns the zero value if it cannot read a token.
@@ -123,7 +130,8 @@ func readFile(path string) foundFile {
 	if !IsToken(token) {
 		return foundFile{}
 	}
-	return foundFile{path, token, int(info.Sys().(*syscall.Stat_t).Uid), info.Mode().Perm()&0o007 != 0}
+	owner, mode := int(info.Sys().(*syscall.Stat_t).Uid), info.Mode().Perm()
+	return foundFile{path: path, token: token, owner: owner, isPublic: mode&0o007 != 0, isShared: mode&0o040 != 0}
 }
 
 // candidates returns the files with tokens that this user can read: the usual ones, and the one that a server has named.

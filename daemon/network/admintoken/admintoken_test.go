@@ -273,7 +273,7 @@ func TestOnlyItsOwnerCanReadTheFile(t *testing.T) {
 	}
 }
 
-func TestATokenThatAllCanReadGetsAWarning(t *testing.T) {
+func TestATokenThatOthersCanReadGetsAWarning(t *testing.T) {
 	path := filepath.Join(t.TempDir(), FileName)
 	if err := Write(path, New(make([]byte, 32))); err != nil {
 		t.Fatal(err)
@@ -281,10 +281,12 @@ func TestATokenThatAllCanReadGetsAWarning(t *testing.T) {
 	if warning := CheckPrivate(path); warning != "" {
 		t.Errorf("of a private file: %s", warning)
 	}
-	if err := os.Chmod(path, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if warning := CheckPrivate(path); !strings.Contains(warning, "chmod 600") {
-		t.Errorf("of a public file: %q", warning)
+	for mode, who := range map[os.FileMode]string{0o644: "every user", 0o770: "every member"} {
+		if err := os.Chmod(path, mode); err != nil {
+			t.Fatal(err)
+		}
+		if warning := CheckPrivate(path); !strings.HasPrefix(warning, who) || !strings.Contains(warning, "chmod 600") {
+			t.Errorf("of a file with mode %o: %q", mode, warning)
+		}
 	}
 }
