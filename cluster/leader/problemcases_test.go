@@ -214,7 +214,7 @@ var nodeCases = []problemCase{
 		l.disks(withRoom(taken+taken/10), "a")
 		return l, func() { l.disks(withRoom(taken+taken/8), "a") }
 	}},
-	{is: "nearly-full", when: "beside a full disk", cause: func(t *testing.T) (*lab, func()) {
+	{is: "nearly-full", when: "beside a full disk", says: "add a disk", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a", "b")
 		for _, id := range []volume.NodeID{"a", "b"} {
 			l.disks(200*int64(len(l.on(id)))*4/3+50, id) // room for the compactions, and for 50 bytes
