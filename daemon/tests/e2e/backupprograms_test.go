@@ -33,6 +33,7 @@ type backupProgram struct {
 type backedUp struct {
 	functions                       string // for every script
 	create, change, settle, compare string
+	playWithCopy                    string // changes what a trial has restored
 	asNobody                        bool
 }
 
@@ -58,8 +59,10 @@ psql -c 'CREATE TABLE t (id serial, v bytea)'; insert 100000`,
 	settle: `insert 10; rows >wanted
 wal=$(psql -Atc 'SELECT pg_walfile_name(pg_switch_wal())')
 await "SELECT last_archived_wal >= '$wal' FROM pg_stat_archiver"`,
-	compare:  `await 'SELECT NOT pg_is_in_recovery()'; rows | cmp - wanted`,
-	asNobody: true,
+	compare: `await 'SELECT NOT pg_is_in_recovery()'; rows | cmp - wanted`,
+	// A copy that archives has sent all its WAL once it has stopped.
+	playWithCopy: `insert 10; pg_ctlcluster 15 main restart`,
+	asNobody:     true,
 }
 
 func TestBackupProgramsForFiles(t *testing.T) {
@@ -108,6 +111,7 @@ func followBackupGuide(t *testing.T, programs ...backupProgram) {
 			t.Run("without a lock", func(t *testing.T) {
 				m := newBackupMachine(t, c, p, "plain")
 				m.backUpThreeNights()
+				m.tryRestore()
 				m.restore()
 			})
 			t.Run("with a lock and an intruder", func(t *testing.T) {
@@ -221,6 +225,14 @@ func (m *backupMachine) backUpThreeNights() {
 func (m *backupMachine) restore() {
 	blocks := m.blocks(m.program.name)
 	m.run(blocks[len(blocks)-1]+m.program.data.compare, m.program.says)
+}
+
+// tryRestore restores a database as the page says for a trial. What that copy does must reach no later restore.
+func (m *backupMachine) tryRestore() {
+	if data := m.program.data; data.playWithCopy != "" {
+		blocks := m.blocks(m.program.name)
+		m.run(strings.Replace(blocks[len(blocks)-1], "ARCHIVE=on", "ARCHIVE=off", 1) + data.compare + "\n" + data.playWithCopy)
+	}
 }
 
 // surviveIntruder overwrites and deletes every object with the program's key, and then follows the guide.
