@@ -3,6 +3,7 @@ package s3import
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"weedd/cluster"
 	"weedd/daemon/cli/admin"
@@ -17,7 +18,12 @@ type Room struct {
 	// Usable is the usable space of the status, which then decides. It is nil if that is not known for objects.
 	Usable *int64 `json:"usable_bytes,omitempty"`
 	Fits   bool   `json:"fits"`
+
+	lacksNodes bool // some are down, and uploads may get fewer copies
 }
+
+// IsSurelyTooSmall reports whether the bytes exceed the usable space of a cluster whose nodes are all up.
+func (r Room) IsSurelyTooSmall() bool { return !r.Fits && r.Usable != nil && !r.lacksNodes }
 
 // MeasureRoom asks the cluster whether it has room for so many bytes of objects.
 func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, error) {
@@ -38,6 +44,7 @@ func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, erro
 // roomIn judges by the usable space, unless the leader does not know it, or has counted with the copies of files by id.
 func roomIn(view cluster.View, bytes int64, copies int) Room {
 	room := roomFor(bytes, copies, view.Nodes)
+	room.lacksNodes = slices.ContainsFunc(view.Nodes, func(n cluster.ViewNode) bool { return !n.Alive })
 	if view.KnowsUsableSpace() && view.Space.Copies == copies {
 		room.Usable = &view.Space.Usable
 		room.Fits = bytes <= view.Space.Usable

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -114,4 +115,22 @@ func (c interruptingConn) Write(b []byte) (int, error) {
 		defer c.interrupt()
 	}
 	return c.Conn.Write(b)
+}
+
+func TestARewindThatDoesNotFitChangesNothing(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		a := smallDisks{nodes: 3, disk: scaledDisk, object: 256 << 10, way: byVersions, writers: 4}.start(t)
+		a.add(a.half())
+		time.Sleep(10 * time.Second)
+		for i := range a.stored {
+			a.mustSend(http.MethodDelete, fmt.Sprint("/docs/", i), nil)
+		}
+		flags := " --at 5s --apply --master " + a.node(0).Self.MasterHTTP
+		if err := a.c.Weedd("s3 rewind s3://docs"+flags).Want(1, "the store has room for", "nothing was changed yet"); err != nil {
+			t.Fatal(err)
+		}
+		if err := a.c.Weedd("s3 rewind s3://docs/1"+flags).Want(0, "changed 1 key"); err != nil {
+			t.Fatal(err)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/admin/s3admin"
 	"weedd/daemon/s3/api/objects"
+	"weedd/daemon/s3/s3import"
 	"weedd/volume"
 )
 
@@ -33,8 +34,8 @@ current again, and objects that had been deleted by then are deleted again. With
 --apply, the command only shows what it would do. The bucket must have versioning enabled.
 
 A rewind only adds versions and delete markers, and it prints the command that undoes it.
-The added versions are copies, so they need disk space. If the command is interrupted, run
-it again.
+The added versions are copies, so they need disk space; if the store lacks it, nothing is
+changed. If the command is interrupted, run it again.
 
 An object that has no version that old is listed separately and left alone, because its
 old version may have expired. --remove-newer deletes these objects too.` + adminHelp,
@@ -65,6 +66,7 @@ type rewindResult struct {
 	Undo     string                               `json:"undo,omitempty"`  // the command that undoes the changes
 
 	first  objects.RewindStep
+	room   s3import.Room // of the store, for the copies
 	writes int
 }
 
@@ -112,7 +114,7 @@ func (o *rewindOptions) request(url string) (ask objects.Rewind, err error) {
 }
 
 // rewind makes a preview, and with --apply then the changes. The preview comes first in any case. It shows
-// whether the quota has room, and its time is the one that undoes the changes.
+// whether the quota and the store have room, and its time is the one that undoes the changes.
 func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects.Rewind) (*rewindResult, error) {
 	preview, err := o.walk(cmd, c, ask, "examining", 0)
 	if err != nil || preview.writes == 0 {
@@ -120,7 +122,10 @@ func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects
 	}
 	ask.UnchangedSince = cmp.Or(ask.UnchangedSince, preview.first.Now)
 	preview.Apply = o.commandLine(cmd, ask)
-	if !o.apply || !preview.fits() {
+	if preview.room, err = s3import.MeasureRoom(cmd.Context(), c, preview.Bytes); err != nil {
+		return nil, err
+	}
+	if !o.apply || preview.checkRoom() != nil {
 		return preview, nil
 	}
 	undo := o.commandLine(cmd, objects.Rewind{Bucket: ask.Bucket, Prefix: ask.Prefix, At: preview.first.Now})
@@ -184,15 +189,27 @@ func (r *rewindResult) add(step objects.RewindStep, limit int) {
 	}
 }
 
-// fits reports whether the bucket's quota has room for the copies.
-func (r *rewindResult) fits() bool { return r.first.FreeBytes == nil || r.Bytes <= *r.first.FreeBytes }
+// checkRoom returns an error if the store or the bucket's quota lacks room for the copies. Half a rewind would fill the
+// store with copies that a lock may keep for long.
+func (r *rewindResult) checkRoom() error {
+	need := command.FormatBytes(r.Bytes)
+	if r.room.IsSurelyTooSmall() {
+		return fmt.Errorf("the copies need %s, and the store has room for %s; add a disk, or rewind a smaller folder",
+			need, command.FormatBytes(*r.room.Usable))
+	}
+	if free := r.first.FreeBytes; free != nil && r.Bytes > *free {
+		return fmt.Errorf("the copies need %s, and the bucket's quota has room for %s; raise it first with weedd s3 bucket set",
+			need, command.FormatBytes(*free))
+	}
+	return nil
+}
 
 // failure returns why the folder is not, or would not be, as it was.
 func (r *rewindResult) failure() error {
+	if err := r.checkRoom(); err != nil && !r.Applied {
+		return err
+	}
 	switch failed := r.Actions[objects.Failed].Count; {
-	case !r.Applied && !r.fits():
-		return fmt.Errorf("the copies need %s, and the bucket's quota has room for %s; raise it first with weedd s3 bucket set",
-			command.FormatBytes(r.Bytes), command.FormatBytes(*r.first.FreeBytes))
 	case failed > 0:
 		return fmt.Errorf("%s cannot be brought back", volume.Count(failed, "key"))
 	case r.Examined == 0:
