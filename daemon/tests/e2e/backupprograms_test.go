@@ -27,6 +27,7 @@ type backupProgram struct {
 	hasConfig bool   // which the first block writes
 	expired   string // succeeds if the program has deleted what it should after three nights
 	says      string // when it restores
+	rescued   string // succeeds if /srv/rescued has the backups; empty if the page has no such way
 }
 
 // backedUp is the scripts for one kind of data.
@@ -74,7 +75,8 @@ func TestBackupProgramsForFiles(t *testing.T) {
 	withFullPaths := someFiles
 	withFullPaths.compare = `diff -r srv/files srv/restored/$PWD/srv/files`
 	followBackupGuide(t,
-		backupProgram{name: "restic", data: withFullPaths, expired: `[ $(restic list snapshots --no-lock | wc -l) -lt 3 ]`, says: "no errors were found"},
+		backupProgram{name: "restic", data: withFullPaths, expired: `[ $(restic list snapshots --no-lock | wc -l) -lt 3 ]`, says: "no errors were found",
+			rescued: `export RESTIC_REPOSITORY=srv/rescued; restic check --read-data; restic dump latest $PWD/srv/files/log | cmp - srv/files/log`},
 		backupProgram{name: "rclone", data: someFiles, hasConfig: true, expired: `old=$(rclone lsf -R store:$NAME/old); [ -z "$old" ]`, says: "0 differences found"})
 }
 
@@ -270,5 +272,10 @@ func (m *backupMachine) surviveIntruder() {
 	m.onMaster("cat new.env >>backup.env")
 	if m.program.hasConfig {
 		m.run(m.blocks(m.program.name)[0])
+	}
+	if m.program.rescued != "" { // it reads the versions of before the attack, whatever has been rewound since
+		blocks := m.blocks("If the store has no room for the rewind")
+		m.onMaster("NAME=" + m.bucket + "\n" + blocks[0])
+		m.run(strings.Replace(blocks[1], "2026-01-31 14:30:00", before.Format(time.DateTime), 1) + m.program.rescued)
 	}
 }
