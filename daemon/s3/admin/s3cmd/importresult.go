@@ -139,7 +139,7 @@ func (r *importReport) points() []string {
 		if c.IsProblem() {
 			problems.add(c.Bucket, fmt.Sprintf("The check %q did not hold: %s", c.Name, c.Detail))
 			others := slices.DeleteFunc(slices.Clone(c.Examples), isLoss)
-			problems.add("", examplesOf(others, int(c.Differences)))
+			problems.add("", examplesOf(others, int(c.Differences), "differences"))
 			losses = append(losses, c.Examples...)
 		} else if c.Outcome == s3import.NotRun {
 			differences.add(c.Bucket, fmt.Sprintf("The check %q was not run; --details says why.", c.Name))
@@ -151,7 +151,7 @@ func (r *importReport) points() []string {
 		}
 	}
 	if r.Users != nil {
-		problems.add("", examplesOf(r.Users.Unmatched(), r.Users.Problems()))
+		problems.add("", examplesOf(r.Users.Unmatched(), r.Users.Problems(), "keys, policies or groups need you"))
 		losses = append(losses, r.Users.Losses...)
 	}
 	problems.addLosses(losses)
@@ -238,7 +238,7 @@ func (l *pointList) addLosses(sentences []string) {
 	}
 	losers = slices.Compact(slices.Sorted(slices.Values(losers)))
 	if len(losers) > 1 {
-		l.add("", fmt.Sprintf("%d lose a right, and --details says which: %s", len(losers), strings.Join(losers, ", ")))
+		l.add("", fmt.Sprintf("%d users or visitors lose a right, and --details says which: %s", len(losers), strings.Join(losers, ", ")))
 	}
 	if len(losers) > 0 {
 		l.add("", sentences[slices.IndexFunc(sentences, isLoss)])
@@ -246,12 +246,12 @@ func (l *pointList) addLosses(sentences []string) {
 }
 
 // examplesOf joins the first examples. Their total comes first, since a long point loses its end.
-func examplesOf(examples []string, total int) string {
+func examplesOf(examples []string, total int, what string) string {
 	text := strings.Join(examples[:min(len(examples), maxNamed)], "; ")
 	if text == "" || total <= 1 {
 		return text
 	}
-	return fmt.Sprintf("%d in all, such as: %s", total, text)
+	return fmt.Sprintf("%d %s, such as: %s", total, what, text)
 }
 
 func (l *pointList) lines() (lines []string) {

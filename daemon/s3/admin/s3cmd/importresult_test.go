@@ -52,7 +52,7 @@ func TestTheResultCountsAndNamesAllWhoLoseARightOnce(t *testing.T) {
 	}
 	r.report.Checks = []s3import.Check{check}
 	text := r.result()
-	if !strings.Contains(text, "6 lose a right") || !strings.Contains(text, "key emil, key fritz") || strings.Count(text, "key anna loses") != 1 {
+	if !strings.Contains(text, "6 users or visitors lose a right") || !strings.Contains(text, "key emil, key fritz") || strings.Count(text, "key anna loses") != 1 {
 		t.Error(text)
 	}
 }
