@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
@@ -138,6 +139,7 @@ func TestMCAdminRefusesAPolicyThatWouldNotMeanWhatItSays(t *testing.T) {
 	before := l.metadata.commands.Load()
 	for body, reason := range map[string]string{
 		`"Statement": {"Effect": "Deny", "Action": "s3:DeleteObjekt", "Resource": "*"}`: "typing error",
+		`"Statement": {"Effect": "Allow", "Action": "s3:GetObjekt", "Resource": "*"}`:   "unknown action",
 		`"Statement": {` + denies + `, ` + agent + `}`:                                  "cannot be translated",
 		`"Statement": {` + allows + `, ` + agent + `}`:                                  "cannot be translated",
 		`"Statement": {` + denies + `, ` + allows + `}`:                                 "twice",
@@ -172,12 +174,29 @@ func TestMcShowsOwnPoliciesAndDoesNotPretendToTakeThemAway(t *testing.T) {
 	root := l.adminKey()
 	l.givePolicy("bob", `{"Effect": "Allow", "Action": "s3:PutObject", "Resource": "*"}`)
 	const advice = "weedd s3 key policy list bob"
-	root.mc("GET user-info?accessKey=bob", "").is(200, `"policyName":"own:p"`)
+	root.mc("GET user-info?accessKey=bob", "").is(200, `"policyName":"own:p,weedd:rights"`)
 	root.mcSealed("POST idp/builtin/policy/detach", `{"policies": ["p"], "user": "bob"}`).is(400, advice)
 	root.mcSealed("POST idp/builtin/policy/detach", `{"policies": ["readwrite"], "user": "bob"}`).is(400, "already in effect")
 	root.mc("PUT set-user-or-group-policy?userOrGroup=bob&policyName=readonly", "").is(400, advice)
 	root.mcSealed("POST idp/builtin/policy/attach", `{"policies": ["readonly"], "user": "bob"}`).is(200)
-	root.mc("GET user-info?accessKey=bob", "").is(200, `"policyName":"readonly,own:p"`)
+	root.mc("GET user-info?accessKey=bob", "").is(200, `"policyName":"readonly,own:p,weedd:rights"`)
+}
+
+func TestMcShowsThatAKeyHasRightsBesideItsPolicies(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	root := l.adminKey()
+	for name, key := range map[string]metadata.Key{
+		"plain": {}, "granted": {}, "creator": {MayCreate: true}, "reader": {AllBuckets: rights.Read}, "boss": {Admin: true},
+	} {
+		key.Name, key.AccessKey, key.Secret, key.Attached = name, "AK"+name, "secret-of-"+name, []string{"readonly"}
+		l.command(metadata.Command{PutKey: &metadata.PutKey{Key: key}})
+	}
+	l.command(metadata.Command{Bucket: metadata.BucketRef{Name: "bucket"}, Grant: &metadata.Grant{Key: "granted", Right: rights.Write}})
+	root.mc("GET user-info?accessKey=plain", "").is(200, `"policyName":"readonly"`)
+	for _, name := range []string{"granted", "creator", "reader", "boss"} {
+		root.mc("GET user-info?accessKey="+name, "").is(200, `"policyName":"readonly,weedd:rights"`)
+	}
 }
 
 func TestARefusalOfAPolicyNamesTheWaysToAmazonsMeaning(t *testing.T) {

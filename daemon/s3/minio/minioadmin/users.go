@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"weedd/daemon/s3/access/manage"
+	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/minio/miniopolicy"
@@ -114,15 +115,34 @@ type userDocument struct {
 	MemberOf   []string `json:"memberOf,omitempty"`
 }
 
-// ownPrefix marks a key's own policies, which MinIO has no word for. No named policy has a colon.
-const ownPrefix = "own:"
+// These stand among a key's policies for what MinIO has no word for. No named policy has a colon.
+const (
+	ownPrefix    = "own:" // before each policy of its own
+	markOfRights = "weedd:rights"
+)
 
-func describeUser(key *metadata.Key) userDocument {
+func (c *call) describeUser(key *metadata.Key) (userDocument, error) {
 	names := slices.Clone(key.Attached)
 	for _, own := range key.Policies.Names {
 		names = append(names, ownPrefix+own)
 	}
-	return userDocument{statusOf(key.Disabled), strings.Join(names, ","), key.Groups}
+	hasRights, err := c.hasRights(key)
+	if hasRights {
+		names = append(names, markOfRights)
+	}
+	return userDocument{statusOf(key.Disabled), strings.Join(names, ","), key.Groups}, err
+}
+
+// hasRights reports whether a key may do anything apart from its policies.
+func (c *call) hasRights(key *metadata.Key) (bool, error) {
+	if key.Admin || key.MayCreate || key.AllBuckets != rights.None {
+		return true, nil
+	}
+	answer, err := c.Ask(c.ctx, metadata.Query{GetKey: &key.Name})
+	if manage.IsMissing(err) { // it has just been removed
+		return false, nil
+	}
+	return len(answer.Rights) > 0, err
 }
 
 func (c *call) allKeys() ([]metadata.Key, error) {
@@ -133,12 +153,17 @@ func (c *call) allKeys() ([]metadata.Key, error) {
 // listUsers leaves out the caller, as MinIO leaves out its root.
 func listUsers(c *call) (any, error) {
 	keys, err := c.allKeys()
+	if err != nil {
+		return nil, err
+	}
 	users := map[string]userDocument{}
 	for _, key := range keys {
-		users[key.Name] = describeUser(&key)
+		if users[key.Name], err = c.describeUser(&key); err != nil {
+			return nil, err
+		}
 	}
 	delete(users, c.request.CallerName)
-	return sealed{users}, err
+	return sealed{users}, nil
 }
 
 func userInfo(c *call) (any, error) {
@@ -146,7 +171,7 @@ func userInfo(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return describeUser(key), nil
+	return c.describeUser(key)
 }
 
 // otherUser returns the user that the call names, unless that is the caller, who would lock itself out.

@@ -123,6 +123,10 @@ func (p *Policy) noteGaps(where string, source statement) {
 	if len(source.Action)+len(source.NotAction) == 0 {
 		p.gaps = append(p.gaps, where+" has no action.")
 	}
+	isMistyped := func(action string) bool { return !policy.IsRealAction(action) }
+	if i := slices.IndexFunc(source.Action, isMistyped); i >= 0 && source.Effect == allow {
+		p.gaps = append(p.gaps, fmt.Sprintf("%s has the unknown action %.100q.", where, source.Action[i]))
+	}
 	forEverybody := []string{"<nil>", "*", "map[AWS:*]", "map[AWS:[*]]"}
 	if !slices.Contains(forEverybody, fmt.Sprint(source.Principal)) {
 		p.gaps = append(p.gaps, where+" names a Principal, but would apply to each user that has the policy.")
