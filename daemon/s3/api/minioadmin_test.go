@@ -182,6 +182,19 @@ func TestMcShowsOwnPoliciesAndDoesNotPretendToTakeThemAway(t *testing.T) {
 	root.mc("GET user-info?accessKey=bob", "").is(200, `"policyName":"readonly,own:p,weedd:rights"`)
 }
 
+func TestMcShowsTheOwnPoliciesOfAGroup(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	root := l.adminKey()
+	own := metadata.KeyPolicy{Name: "p", Text: `{"Statement": {"Effect": "Allow", "Action": "s3:PutObject", "Resource": "*"}}`}
+	g := metadata.Group{Name: "apps", Attached: []string{"readonly"}, Policies: []metadata.KeyPolicy{own}}
+	l.command(metadata.Command{ChangeGroup: &metadata.ChangeGroup{Group: g}})
+	root.mc("GET group?group=apps", "").is(200, `"policy":"readonly,own:p"`)
+	root.mcSealed("POST idp/builtin/policy/detach", `{"policies": ["p"], "group": "apps"}`).is(400, "delete-group-policy")
+	root.mc("PUT set-user-or-group-policy?userOrGroup=apps&isGroup=true&policyName=readonly", "").is(400, "delete-group-policy")
+	root.mcSealed("POST idp/builtin/policy/detach", `{"policies": ["readonly"], "group": "apps"}`).is(200)
+}
+
 func TestMcShowsThatAKeyHasRightsBesideItsPolicies(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

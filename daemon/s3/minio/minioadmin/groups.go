@@ -55,7 +55,15 @@ func listGroups(c *call) (any, error) {
 
 func groupInfo(c *call) (any, error) {
 	g, err := c.Group(c.ctx, c.query.Get("group"))
-	return map[string]any{"name": g.Name, "status": statusOf(g.Disabled), "members": g.Members, "policy": strings.Join(g.Attached, ",")}, withCodeOfGroup(err)
+	policies := strings.Join(withOwn(g.Attached, ownPoliciesOf(g)), ",")
+	return map[string]any{"name": g.Name, "status": statusOf(g.Disabled), "members": g.Members, "policy": policies}, withCodeOfGroup(err)
+}
+
+func ownPoliciesOf(g metadata.Group) (names []string) {
+	for _, p := range g.Policies {
+		names = append(names, p.Name)
+	}
+	return names
 }
 
 func setGroupStatus(c *call) (any, error) {

@@ -151,17 +151,26 @@ func detach(c *call) (any, error) {
 	return sealed{map[string]any{"policiesDetached": removed}}, cmp.Or(err, checkChanged(removed))
 }
 
-// refuseOwnPolicies returns an error if the call is to take one of the user's own policies away, which mc cannot.
+// refuseOwnPolicies returns an error if the call is to take away an own policy of the user or the group, which mc
+// cannot.
 func (a attachment) refuseOwnPolicies(c *call, isToGo func(own string) bool) error {
-	if a.User == "" || a.Group != "" {
+	const refusal = "Nothing was changed. %s %q has policies of its own, which mc cannot take away. %s"
+	switch {
+	case (a.User == "") == (a.Group == ""): // change refuses that
 		return nil
+	case a.Group != "":
+		g, err := c.Group(c.ctx, a.Group)
+		if err != nil || !slices.ContainsFunc(ownPoliciesOf(g), isToGo) {
+			return withCodeOfGroup(err)
+		}
+		return s3error.New(s3error.InvalidRequest, refusal, "Group", g.Name, "Use aws iam delete-group-policy.")
 	}
 	user, err := c.user(a.User)
 	if err != nil || !slices.ContainsFunc(user.Policies.Names, isToGo) {
 		return err
 	}
-	return s3error.New(s3error.InvalidRequest, "Nothing was changed. Key %q has policies of its own, which mc cannot "+
-		"take away. Use weedd s3 key policy remove; weedd s3 key policy list %s names them.", user.Name, user.Name)
+	advice := "Use weedd s3 key policy remove; weedd s3 key policy list " + user.Name + " names them."
+	return s3error.New(s3error.InvalidRequest, refusal, "Key", user.Name, advice)
 }
 
 // checkChanged returns the error that mc forgives, and that some scripts look for.

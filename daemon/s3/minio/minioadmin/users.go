@@ -115,17 +115,23 @@ type userDocument struct {
 	MemberOf   []string `json:"memberOf,omitempty"`
 }
 
-// These stand among a key's policies for what MinIO has no word for. No named policy has a colon.
+// These stand among the policies for what MinIO has no word for. No named policy has a colon.
 const (
 	ownPrefix    = "own:" // before each policy of its own
 	markOfRights = "weedd:rights"
 )
 
-func (c *call) describeUser(key *metadata.Key) (userDocument, error) {
-	names := slices.Clone(key.Attached)
-	for _, own := range key.Policies.Names {
-		names = append(names, ownPrefix+own)
+// withOwn returns the names of all policies of a key or a group, as mc gets them.
+func withOwn(attached, own []string) []string {
+	names := slices.Clone(attached)
+	for _, name := range own {
+		names = append(names, ownPrefix+name)
 	}
+	return names
+}
+
+func (c *call) describeUser(key *metadata.Key) (userDocument, error) {
+	names := withOwn(key.Attached, key.Policies.Names)
 	hasRights, err := c.hasRights(key)
 	if hasRights {
 		names = append(names, markOfRights)
