@@ -50,9 +50,9 @@ what is left to do. --details adds each bucket, setting, user and check.
 
 Run this command on a master's host, or on a host listed in access.admin.
 
-Exit codes: 0 on success; 1 if a bucket, a version or a user could not come, if it does not
-fit, if a check differs or is cut short, or if the source still changes at --finish; 2 if no
-master could answer or the command line is wrong.`
+Exit codes: 0 on success; 1 if a bucket, a version or a user could not come, if a dry run
+does not fit, if a check differs or is cut short, or if the source still changes at --finish;
+2 if no master could answer, the command line is wrong, or a question did not get a yes.`
 
 // maxParallel bounds --parallel, since each transfer has buffers here and at a master.
 const maxParallel = 256

@@ -399,7 +399,7 @@ func (r *importRun) updateReport() {
 func (r *importRun) nextStep() string {
 	isFinished := func(b *s3import.Bucket) bool { return b.State == s3import.Finished }
 	if r.finish && !r.asIs && len(r.Pending()) == 0 && slices.ContainsFunc(r.Buckets, isFinished) {
-		return "\nPoint the applications at weedd, and take a backup. Before you remove the old server, run this command with --compare in place of --finish.\n"
+		return "\nPoint the applications at weedd, and take a backup. Before you remove the old server, check that weedd status says healthy, and run this command with --compare in place of --finish.\n"
 	}
 	var spared []string
 	for _, b := range r.Pending() {
