@@ -249,18 +249,22 @@ func TestAPlusInACopysSourceIsAPlusOnlyInABucketLikeMinIO(t *testing.T) {
 	l.ann.send("PUT /bucket/a%20b", "with a space").is(200)
 	l.ann.send("PUT /bucket/a%2Bb", "with a plus").is(200)
 	l.ann.send("PUT /bucket/c%20d", "only with a space").is(200)
+	l.ann.send("PUT /bucket/e%2Bf", "only with a plus").is(200)
+	const minioJS, s5cmd = "MinIO (linux; x64) minio-js/8.0.5", "aws-sdk-go/1.44.298"
 	for _, c := range []struct {
-		isLikeMinIO  bool
-		source, want string
+		isLikeMinIO         bool
+		agent, source, want string
 	}{
-		{false, "a+b", "with a space"},
-		{true, "a+b", "with a plus"},
-		{true, "a%20b", "with a space"},
-		{true, "c+d", "only with a space"},
-		{true, "a%2Bb", "with a plus"},
+		{false, minioJS, "a+b", "with a space"},
+		{true, minioJS, "a+b", "with a plus"},
+		{true, minioJS, "a%20b", "with a space"},
+		{true, minioJS, "c+d", "only with a space"},
+		{true, s5cmd, "a+b", "with a space"},
+		{true, s5cmd, "a%2Bb", "with a plus"},
+		{true, s5cmd, "e+f", "only with a plus"},
 	} {
 		l.likeMinIO(c.isLikeMinIO)
-		l.ann.send("PUT /bucket/copy", "", "X-Amz-Copy-Source: /bucket/"+c.source).is(200)
+		l.ann.send("PUT /bucket/copy", "", "X-Amz-Copy-Source: /bucket/"+c.source, "User-Agent: "+c.agent).is(200)
 		l.ann.send("GET /bucket/copy", "").is(200, c.want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -50,7 +51,7 @@ func (h *Handlers) sourceOf(r *s3request.Request) (copySource, error) {
 }
 
 // readCopySource parses the header. minio-js leaves a plus as it is, and s5cmd sends a space as one. So in a bucket
-// like MinIO, a plus is a plus if the caller may read such an object.
+// like MinIO, the object that exists decides. If both do, the client does.
 func (h *Handlers) readCopySource(r *s3request.Request) (copySource, error) {
 	text := r.Header(sourceHeader)
 	withSpace, err := parseCopySource(text)
@@ -65,15 +66,29 @@ func (h *Handlers) readCopySource(r *s3request.Request) (copySource, error) {
 	if err != nil {
 		return withPlus, err
 	}
-	_, err = h.metadata.Ask(r.Context(), metadata.Query{
-		Caller: r.Caller, Bucket: metadata.BucketRef{Name: withPlus.bucket},
-		GetObject: &metadata.GetObject{Key: strings.TrimLeft(withPlus.key, "/"), Version: withPlus.version},
+	readings := []copySource{withSpace, withPlus}
+	if strings.Contains(r.HTTP.UserAgent(), "minio-js/") {
+		slices.Reverse(readings)
+	}
+	for _, source := range readings {
+		if mayRead, err := h.mayRead(r, source); mayRead || err != nil {
+			return source, err
+		}
+	}
+	return withSpace, nil
+}
+
+// mayRead reports whether an object of a bucket like MinIO exists, and the caller may read it.
+func (h *Handlers) mayRead(r *s3request.Request, source copySource) (bool, error) {
+	_, err := h.metadata.Ask(r.Context(), metadata.Query{
+		Caller: r.Caller, Bucket: metadata.BucketRef{Name: source.bucket},
+		GetObject: &metadata.GetObject{Key: strings.TrimLeft(source.key, "/"), Version: source.version},
 	})
 	switch s3error.CodeOf(err) {
 	case s3error.NoSuchKey, s3error.NoSuchVersion, s3error.AccessDenied:
-		return withSpace, nil
+		return false, nil
 	}
-	return withPlus, err
+	return err == nil, err
 }
 
 // parseCopySource reads [/]bucket/key[?versionId=ID]. A plus is a space, as at Amazon.
