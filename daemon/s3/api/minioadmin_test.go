@@ -138,19 +138,21 @@ func TestMCAdminRefusesAPolicyThatWouldNotMeanWhatItSays(t *testing.T) {
 	)
 	before := l.metadata.commands.Load()
 	for body, reason := range map[string]string{
-		`"Statement": {"Effect": "Deny", "Action": "s3:DeleteObjekt", "Resource": "*"}`: "typing error",
-		`"Statement": {"Effect": "Allow", "Action": "s3:GetObjekt", "Resource": "*"}`:   "unknown action",
-		`"Statement": {` + denies + `, ` + agent + `}`:                                  "cannot be translated",
-		`"Statement": {` + allows + `, ` + agent + `}`:                                  "cannot be translated",
-		`"Statement": {` + denies + `, ` + allows + `}`:                                 "twice",
-		`"Statement": {` + denies + `, "effect": "Allow"}`:                              "twice",
-		`"Statement": {` + denies + `}, "Statement": {` + allows + `}`:                  "twice",
-		`"Statement": {` + allows + `}, ` + agent:                                       "braces",
-		`"Statment": {` + allows + `}`:                                                  "braces",
-		`"Statement": {` + allows + `, "Principal": {"AWS": "bob"}}`:                    "Principal",
-		`"Statement": {"Effect": "Deny", "Action": [], "Resource": "*"}`:                "no action",
-		`"Statement": {"Effect": "Deny", "Resource": "*"}`:                              "no action",
-		`"Version": "2012-10-17", "Statement": []`:                                      "needs a Statement",
+		`"Statement": {"Effect": "Deny", "Action": "s3:DeleteObjekt", "Resource": "*"}`:  "typing error",
+		`"Statement": {"Effect": "Allow", "Action": "s3:GetObjekt", "Resource": "*"}`:    "unknown action",
+		`"Statement": {"Effect": "Allow", "Action": "s3:PutObjectAcl", "Resource": "*"}`: "MinIO does not have",
+		`"Statement": {"Effect": "Allow", "Action": "s3:GetBucketAcl", "Resource": "*"}`: "MinIO does not have",
+		`"Statement": {` + denies + `, ` + agent + `}`:                                   "cannot be translated",
+		`"Statement": {` + allows + `, ` + agent + `}`:                                   "cannot be translated",
+		`"Statement": {` + denies + `, ` + allows + `}`:                                  "twice",
+		`"Statement": {` + denies + `, "effect": "Allow"}`:                               "twice",
+		`"Statement": {` + denies + `}, "Statement": {` + allows + `}`:                   "twice",
+		`"Statement": {` + allows + `}, ` + agent:                                        "braces",
+		`"Statment": {` + allows + `}`:                                                   "braces",
+		`"Statement": {` + allows + `, "Principal": {"AWS": "bob"}}`:                     "Principal",
+		`"Statement": {"Effect": "Deny", "Action": [], "Resource": "*"}`:                 "no action",
+		`"Statement": {"Effect": "Deny", "Resource": "*"}`:                               "no action",
+		`"Version": "2012-10-17", "Statement": []`:                                       "needs a Statement",
 		`"Id": "x"`: "needs a Statement",
 		`"Version": "2012-10-71", "Statement": {` + allows + `}`: "Version",
 
@@ -180,6 +182,32 @@ func TestMcShowsOwnPoliciesAndDoesNotPretendToTakeThemAway(t *testing.T) {
 	root.mc("PUT set-user-or-group-policy?userOrGroup=bob&policyName=readonly", "").is(400, advice)
 	root.mcSealed("POST idp/builtin/policy/attach", `{"policies": ["readonly"], "user": "bob"}`).is(200)
 	root.mc("GET user-info?accessKey=bob", "").is(200, `"policyName":"readonly,own:p,weedd:rights"`)
+}
+
+func TestMcShowsNoActionOnVersionsThatAllowsNothingByItself(t *testing.T) {
+	t.Parallel()
+	root := newLab(t).adminKey()
+	const ofVersions, ofObjects = `{"Effect":"Allow","Action":"s3:DeleteObjectVersion","Resource":"*"}`, `{"Effect":"Allow","Action":"s3:DeleteObject","Resource":"*"}`
+	root.mc("PUT add-canned-policy?name=p", `{"Statement":[`+ofVersions+`]}`).is(200)
+	root.mc("GET info-canned-policy?name=p", "").is(200, "AllowsNothing")
+	root.mc("PUT add-canned-policy?name=p", `{"Statement":[`+ofVersions+`,`+ofObjects+`]}`).is(200)
+	root.mc("GET info-canned-policy?name=p", "").is(200, ofVersions)
+}
+
+func TestMcShowsThePolicyOfAnImportedAccountOfRootAndDoesNotPretendToReplaceIt(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	root := l.adminKey()
+	account := metadata.AccessKey{ID: "app", Secret: "secret-of-app", Terms: metadata.Terms{ServiceAccount: true}}
+	key := metadata.Key{Name: "app", Further: []metadata.AccessKey{account}}.WithFirst(metadata.NewAccessKey())
+	const text = `{"Statement": {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::one/*"}}`
+	l.command(metadata.Command{PutKey: &metadata.PutKey{Key: key, Whole: true, Policies: []metadata.KeyPolicy{{Name: "app", Text: text}}}})
+	info := root.open(root.mc("GET info-service-account?accessKey=app", ""))
+	if !strings.Contains(info, `"impliedPolicy":false`) || !strings.Contains(info, "one/*") {
+		t.Error(info)
+	}
+	root.mcSealed("POST update-service-account?accessKey=app", `{"newPolicy": `+text+`}`).is(400, "weedd s3 key policy put app app FILE")
+	root.mcSealed("POST update-service-account?accessKey=app", `{"newStatus": "off"}`).is(204)
 }
 
 func TestMcShowsTheOwnPoliciesOfAGroup(t *testing.T) {

@@ -3,6 +3,7 @@ package minioadmin
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"weedd/daemon/s3/access/policy"
@@ -109,7 +110,7 @@ type accountDocument struct {
 
 func describeAccount(user *metadata.Key, a metadata.AccessKey) accountDocument {
 	d := accountDocument{
-		AccessKey: a.ID, ParentUser: user.Name, AccountStatus: on, ImpliedPolicy: a.Terms.Policy == "", Policy: shown(a.Terms.Original, a.Terms.Policy),
+		AccessKey: a.ID, ParentUser: user.Name, AccountStatus: on, ImpliedPolicy: a.Terms.Policy == "" && !hasPolicyInKey(user, a), Policy: shown(a.Terms.Original, a.Terms.Policy),
 		Name: textfile.EscapeLine(a.Terms.Title), Description: textfile.EscapeLine(a.Terms.Description),
 		Expiration: endOf(a.Terms), UserType: "Service Account", UserProvider: "builtin",
 	}
@@ -117,6 +118,11 @@ func describeAccount(user *metadata.Key, a metadata.AccessKey) accountDocument {
 		d.AccountStatus = off
 	}
 	return d
+}
+
+// hasPolicyInKey reports whether an import has made a key of the service account, with the account's policy as its own.
+func hasPolicyInKey(user *metadata.Key, a metadata.AccessKey) bool {
+	return user.Name == miniopolicy.NameFor(a.ID) && slices.Equal(user.Policies.Names, []string{user.Name})
 }
 
 // awaitsReview reports whether a key is disabled and has only service accounts, like those of root after an import.
@@ -186,7 +192,14 @@ func accountInfo(c *call) (any, error) {
 	}
 	d := describeAccount(user, a)
 	d.Expiration = a.Terms.Expires // here mc would take never for a date
-	return sealed{d}, nil
+	if !hasPolicyInKey(user, a) || a.Terms.Policy != "" {
+		return sealed{d}, nil
+	}
+	answer, err := c.Ask(c.ctx, metadata.Query{GetKey: &user.Name})
+	if len(answer.Policies) == 1 {
+		d.Policy = shown("", answer.Policies[0].Text)
+	}
+	return sealed{d}, err
 }
 
 // accountUpdate has what is to change of a service account.
@@ -242,6 +255,9 @@ func (c *call) narrow(user *metadata.Key, a metadata.AccessKey, u accountUpdate)
 	switch {
 	case !u.setsPolicy(), original == a.Terms.Original, isBlank(u.NewPolicy) && a.Terms.Policy == "":
 		return nil
+	case hasPolicyInKey(user, a):
+		return s3error.New(s3error.InvalidRequest, "Nothing was changed. The import has made a key of this service account, "+
+			"and mc cannot replace its policy. Run: weedd s3 key policy put %s %[1]s FILE", user.Name)
 	case isBlank(u.NewPolicy): // Terraform sends one with each change, unless it has been given a policy
 		return s3error.New(s3error.InvalidRequest, "The service account has a policy, and a blank one would give it all rights of its user. "+
 			"Nothing was changed. Send the policy that it is to have, or remove the account and add it again.")

@@ -77,6 +77,12 @@ func isUnknown(pattern string) bool {
 	return !slices.ContainsFunc(allActions, func(action string) bool { return anyMatches([]string{pattern}, action) })
 }
 
+// isUnknownToMinIO reports whether an action of allActions is about ACLs, web sites, public access blocks or ownership.
+func isUnknownToMinIO(action string) bool {
+	by := allowedBy[action]
+	return len(by) == 0 || by[0] == "s3:GetBucketPolicy" && action != by[0]
+}
+
 // isOnBuckets reports whether an action of allActions has a bucket as its resource.
 func isOnBuckets(action string) bool {
 	return strings.Contains(action, "Bucket") || strings.HasSuffix(action, "Configuration")

@@ -43,7 +43,8 @@ func (d Document) IsBlank() bool { return d.ID == "" && d.Version == "" && d.Sta
 func IsInForce(text string) bool {
 	d, err := Parse(text)
 	p := Translate("", d)
-	return err == nil && len(p.differences()) == 0 && len(p.Losses) == 0
+	isIdle := func(action string) bool { return !p.Allows(action) }
+	return err == nil && len(p.differences()) == 0 && len(p.Losses) == 0 && !slices.ContainsFunc(p.spelledOut, isIdle)
 }
 
 // TranslatesToItself reports whether a policy of weedd is sure to stay the same if it is read as one of MinIO.
@@ -123,12 +124,26 @@ func (p *Policy) noteGaps(where string, source statement) {
 	if len(source.Action)+len(source.NotAction) == 0 {
 		p.gaps = append(p.gaps, where+" has no action.")
 	}
-	isMistyped := func(action string) bool { return !policy.IsRealAction(action) }
-	if i := slices.IndexFunc(source.Action, isMistyped); i >= 0 && source.Effect == allow {
-		p.gaps = append(p.gaps, fmt.Sprintf("%s has the unknown action %.100q.", where, source.Action[i]))
+	if source.Effect == allow {
+		p.noteIdleAllowances(where, source)
 	}
 	forEverybody := []string{"<nil>", "*", "map[AWS:*]", "map[AWS:[*]]"}
 	if !slices.Contains(forEverybody, fmt.Sprint(source.Principal)) {
 		p.gaps = append(p.gaps, where+" names a Principal, but would apply to each user that has the policy.")
+	}
+}
+
+// noteIdleAllowances notes the actions of an allowance that MinIO would refuse, and that allow nothing here.
+func (p *Policy) noteIdleAllowances(where string, source statement) {
+	isMistyped := func(action string) bool { return !policy.IsRealAction(action) }
+	if i := slices.IndexFunc(source.Action, isMistyped); i >= 0 {
+		p.gaps = append(p.gaps, fmt.Sprintf("%s has the unknown action %.100q.", where, source.Action[i]))
+	}
+	allowed := actionsOf(source)
+	for _, action := range namedBy(statement{Action: slices.DeleteFunc(slices.Clone(source.Action), hasWildcard)}) {
+		p.spelledOut = append(p.spelledOut, action)
+		if isUnknownToMinIO(action) && !slices.Contains(allowed, action) {
+			p.gaps = append(p.gaps, fmt.Sprintf("%s allows %s, which MinIO does not have.", where, action))
+		}
 	}
 }

@@ -59,6 +59,7 @@ type Policy struct {
 	statements []statement
 	gaps       []string // what its original says to no effect, also at MinIO
 	omissions  []string // the allowances that have no translation, which Notes has too
+	spelledOut []string // the actions that its allowances name without a wildcard
 	isRenamed  bool
 }
 
