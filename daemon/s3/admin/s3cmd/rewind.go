@@ -252,6 +252,8 @@ func (r *rewindResult) text() string {
 		fmt.Fprintf(&b, "%s: changed %s, and copied %s; this undoes it:\n  %s\n", what, keys, bytes, r.Undo)
 	case r.writes == 0:
 		fmt.Fprintf(&b, "%s: nothing to change\n", what)
+	case r.checkRoom() != nil:
+		fmt.Fprintf(&b, "%s: would change %s, and copy %s; nothing was changed yet. Once there is room, this does it:\n  %s\n", what, keys, bytes, r.Apply)
 	default:
 		fmt.Fprintf(&b, "%s: would change %s, and copy %s; nothing was changed yet. This does it:\n  %s\n", what, keys, bytes, r.Apply)
 	}
