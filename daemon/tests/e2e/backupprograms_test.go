@@ -34,6 +34,7 @@ type backupProgram struct {
 type backedUp struct {
 	functions                       string // for every script
 	create, change, settle, compare string
+	restart, stop, start            string // what root does before the last block of the set-up, and around the restore
 	playWithCopy                    string // changes what a trial has restored
 	asNobody                        bool
 }
@@ -44,7 +45,7 @@ var someFiles = backedUp{
 	compare: `diff -r srv/files srv/restored`,
 }
 
-// The server listens only on a socket in the home directory. Like Debian's pg_ctlcluster, the function hides the key from it.
+// The server listens only on a socket in the home directory. Like systemd, the function hides the key from it.
 var aDatabase = backedUp{
 	functions: `
 pg_ctlcluster() { env -u AWS_ACCESS_KEY_ID -u AWS_SECRET_ACCESS_KEY -u AWS_CA_BUNDLE pg_ctl -D ~/15/main -l ~/postgres.log $3; }
@@ -55,7 +56,10 @@ rows() { psql -c 'COPY (SELECT * FROM t ORDER BY id) TO STDOUT'; }`,
 printf "listen_addresses = ''\nunix_socket_directories = '$HOME'\nfsync = off\n" >>~/15/main/postgresql.conf
 pg_ctlcluster 15 main start
 psql -c 'CREATE TABLE t (id serial, v bytea)'; insert 100000`,
-	change: `insert 1000`,
+	change:  `insert 1000`,
+	restart: "pg_ctlcluster 15 main restart\n",
+	stop:    "pg_ctlcluster 15 main stop\n",
+	start:   "pg_ctlcluster 15 main start\n",
 	// These rows are only in the WAL.
 	settle: `insert 10; rows >wanted
 wal=$(psql -Atc 'SELECT pg_walfile_name(pg_switch_wal())')
@@ -217,23 +221,25 @@ func (m *backupMachine) bash(as []string, script string, says []string) {
 func (m *backupMachine) backUpThreeNights() {
 	blocks := m.blocks(m.program.name)
 	setUp, nightly := blocks[:len(blocks)-2], blocks[len(blocks)-2]
-	m.run(strings.Join(setUp, ""))
+	last := len(setUp) - 1
+	m.run(strings.Join(setUp[:last], "") + m.program.data.restart + setUp[last])
 	for range 3 {
 		m.run(m.program.data.change + "\n" + nightly)
 	}
 	m.run(m.program.expired + "\n" + m.program.data.settle)
 }
 
-func (m *backupMachine) restore() {
-	blocks := m.blocks(m.program.name)
-	m.run(blocks[len(blocks)-1]+m.program.data.compare, m.program.says)
+func (m *backupMachine) restore() { m.run(m.restoreAndCompare(), m.program.says) }
+
+func (m *backupMachine) restoreAndCompare() (script string) {
+	blocks, data := m.blocks(m.program.name), m.program.data
+	return data.stop + blocks[len(blocks)-1] + data.start + data.compare
 }
 
 // tryRestore restores a database as the page says for a trial. What that copy does must reach no later restore.
 func (m *backupMachine) tryRestore() {
-	if data := m.program.data; data.playWithCopy != "" {
-		blocks := m.blocks(m.program.name)
-		m.run(strings.Replace(blocks[len(blocks)-1], "ARCHIVE=on", "ARCHIVE=off", 1) + data.compare + "\n" + data.playWithCopy)
+	if play := m.program.data.playWithCopy; play != "" {
+		m.run(strings.Replace(m.restoreAndCompare(), "ARCHIVE=on", "ARCHIVE=off", 1) + "\n" + play)
 	}
 }
 
