@@ -204,6 +204,9 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	if remedy := datadir.RemedyForRoot(cfg.Data); remedy != "" {
 		d.log.Warn("weedd runs as root in another user's directory; before that user starts it again, run the remedy, also for its disks", "remedy", remedy)
 	}
+	if warning := d.dir.CheckModes(); warning != "" {
+		d.log.Warn(warning)
+	}
 	d.conns = front.NewLimit(d.log, o.MaxFiles)
 	d.openTracer()
 	if d.access, err = openAccess(cfg); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/base/vfs"
 )
 
 // A Dir is a directory in the configuration, with facts about its disk.
@@ -38,6 +39,7 @@ type Dir struct {
 	Forbidden string `json:"forbidden,omitempty"` // why the daemon cannot use one of its files
 
 	Denied bool            `json:"denied,omitempty"` // this user may not write there
+	Public bool            `json:"public,omitempty"` // its mount lets every user read every file
 	Syncs  []time.Duration `json:"syncs,omitempty"`  // durations of fsyncs, shortest first
 	Punch  string          `json:"punch,omitempty"`  // why holes cannot be punched to free space, "" if they can
 	Lock   string          `json:"lock,omitempty"`   // why files cannot be locked, "" if they can
@@ -188,6 +190,9 @@ func checkFileSystems(f Facts, found *findings) {
 			found.warn(fmt.Sprintf("%s is in the container's own file system: removing the container deletes the data", d.Path), "mount a directory of the host there")
 		case slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "9p"}, kind) || strings.HasPrefix(kind, "fuse.") && kind != "fuse.lxcfs":
 			found.warn(fmt.Sprintf("%s is served by another machine or program (%s): if that goes down, so does this node", d.Path, kind), "use a directory on a disk of this host: weedd does its own replication")
+		}
+		if d.Public {
+			found.warn(fmt.Sprintf("every user of this host can read the files in %s, since %s keeps no modes", d.Path, d.Mount), "mount it with "+vfs.PrivateMountOptions)
 		}
 		if d.Lock != "" {
 			found.fail(fmt.Sprintf("files in %s cannot be locked: %s", d.Path, d.Lock), "weedd needs file locks; use another file system, such as ext4 or xfs")

@@ -145,6 +145,9 @@ func (d *Dir) probeWrites(at string) {
 		return
 	}
 	defer os.Remove(f.Name())
+	if info, err := f.Stat(); err == nil {
+		d.Public = info.Mode()&0o004 != 0 // it was created with mode 0600
+	}
 	f.Close()
 	file, err := vfs.OS{}.OpenFile(f.Name(), os.O_RDWR)
 	if err != nil {

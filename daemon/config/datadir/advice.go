@@ -36,6 +36,24 @@ func mountFor(dir string) vfs.Mount {
 	}
 }
 
+// CheckModes returns a warning if the mount of the data directory lets every user read what weedd has made private.
+func (d *Dir) CheckModes() string {
+	info, err := d.lock.Stat()
+	if err != nil {
+		return "" // whoever uses the directory meets the error too
+	}
+	return modesWarning(d.path, mountFor(d.path), info.Mode())
+}
+
+// modesWarning judges by the mode of a file that weedd has created as private.
+func modesWarning(dir string, mount vfs.Mount, mode fs.FileMode) string {
+	remedy := mount.AdviceWithoutModes()
+	if mode&0o004 == 0 || remedy == "" {
+		return ""
+	}
+	return fmt.Sprintf("every user of this host can read the data and the secrets of keys in %s%s", dir, remedy)
+}
+
 // CheckPool returns warnings if dir is on a mergerfs whose options make writes fail while it shows room.
 func CheckPool(dir string) []string {
 	mount := mountFor(dir)

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"fmt"
+	"io/fs"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,5 +54,19 @@ func TestALackOfSpaceIsBlamedOnlyOnAPool(t *testing.T) {
 	}
 	if got := WithPoolRemedy(ofRaft, t.TempDir()); got != ofRaft {
 		t.Errorf("without a pool: %v", got)
+	}
+}
+
+func TestOnlyAMountThatOpensPrivateFilesGetsAWarning(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		kind  string
+		mode  fs.FileMode
+		warns bool
+	}{{"fuseblk", 0o777, true}, {"exfat", 0o755, true}, {"fuseblk", 0o700, false}, {"fuse.mergerfs", 0o640, false}, {"ext4", 0o644, false}} {
+		got := modesWarning("/d/weedd-node", vfs.Mount{Point: "/d", Kind: c.kind}, c.mode)
+		if strings.Contains(got, "umask=077") != c.warns || !c.warns && got != "" {
+			t.Errorf("%s with %o: %q", c.kind, c.mode, got)
+		}
 	}
 }
