@@ -19,10 +19,10 @@ type Room struct {
 	Usable *int64 `json:"usable_bytes,omitempty"`
 	Fits   bool   `json:"fits"`
 
-	lacksNodes bool // some are down, and uploads may get fewer copies
+	lacksNodes bool // too few are up for all copies, so the usable space counts nothing, while uploads may go on
 }
 
-// IsSurelyTooSmall reports whether the bytes exceed the usable space of a cluster whose nodes are all up.
+// IsSurelyTooSmall reports whether the bytes exceed the usable space of a cluster that can make all copies.
 func (r Room) IsSurelyTooSmall() bool { return !r.Fits && r.Usable != nil && !r.lacksNodes }
 
 // MeasureRoom asks the cluster whether it has room for so many bytes of objects.
@@ -44,7 +44,8 @@ func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, erro
 // roomIn judges by the usable space, unless the leader does not know it, or has counted with the copies of files by id.
 func roomIn(view cluster.View, bytes int64, copies int) Room {
 	room := roomFor(bytes, copies, view.Nodes)
-	room.lacksNodes = slices.ContainsFunc(view.Nodes, func(n cluster.ViewNode) bool { return !n.Alive })
+	alive := slices.DeleteFunc(slices.Clone(view.Nodes), func(n cluster.ViewNode) bool { return !n.Alive })
+	room.lacksNodes = len(alive) < copies
 	if view.KnowsUsableSpace() && view.Space.Copies == copies {
 		room.Usable = &view.Space.Usable
 		room.Fits = bytes <= view.Space.Usable

@@ -51,3 +51,21 @@ func TestRoomIsTheUsableSpaceWhereTheLeaderKnowsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestRoomIsSurelyTooSmallOnlyWhileAllCopiesHaveAHost(t *testing.T) {
+	t.Parallel()
+	up, down := cluster.ViewNode{Alive: true, Ready: true}, cluster.ViewNode{}
+	for name, c := range map[string]struct {
+		nodes  []cluster.ViewNode
+		isSure bool
+	}{
+		"all are up":               {[]cluster.ViewNode{up, up}, true},
+		"a lost one was replaced":  {[]cluster.ViewNode{up, down, up}, true},
+		"uploads get a single one": {[]cluster.ViewNode{up, down}, false},
+	} {
+		view := cluster.View{Nodes: c.nodes, Space: cluster.ViewSpace{Usable: 10, Copies: 2}}
+		if room := roomIn(view, 11, 2); room.IsSurelyTooSmall() != c.isSure {
+			t.Errorf("%s: %+v", name, room)
+		}
+	}
+}
