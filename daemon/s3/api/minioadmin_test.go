@@ -206,7 +206,8 @@ func TestMcShowsThePolicyOfAnImportedAccountOfRootAndDoesNotPretendToReplaceIt(t
 	if !strings.Contains(info, `"impliedPolicy":false`) || !strings.Contains(info, "one/*") {
 		t.Error(info)
 	}
-	root.mcSealed("POST update-service-account?accessKey=app", `{"newPolicy": `+text+`}`).is(400, "weedd s3 key policy put app app FILE")
+	root.mcSealed("POST update-service-account?accessKey=app", `{"newPolicy": `+text+`}`).is(400, "weedd s3 key policy remove app app", "--user app")
+	root.mcSealed("POST idp/builtin/policy/attach", `{"policies": ["readonly"], "user": "app"}`).is(200)
 	root.mcSealed("POST update-service-account?accessKey=app", `{"newStatus": "off"}`).is(204)
 }
 

@@ -257,7 +257,8 @@ func (c *call) narrow(user *metadata.Key, a metadata.AccessKey, u accountUpdate)
 		return nil
 	case hasPolicyInKey(user, a):
 		return s3error.New(s3error.InvalidRequest, "Nothing was changed. The import has made a key of this service account, "+
-			"and mc cannot replace its policy. Run: weedd s3 key policy put %s %[1]s FILE", user.Name)
+			"with the policy as its own. To give it just the policy in FILE instead, run: mc admin policy create ALIAS NAME FILE && "+
+			"weedd s3 key policy remove %s %[1]s && mc admin policy attach ALIAS NAME --user %[1]s", user.Name)
 	case isBlank(u.NewPolicy): // Terraform sends one with each change, unless it has been given a policy
 		return s3error.New(s3error.InvalidRequest, "The service account has a policy, and a blank one would give it all rights of its user. "+
 			"Nothing was changed. Send the policy that it is to have, or remove the account and add it again.")
