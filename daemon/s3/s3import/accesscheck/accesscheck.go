@@ -108,7 +108,8 @@ func (c Comparison) noteLosses(check *s3import.Check, differences []Difference) 
 		}
 	}
 	if len(losses) > 0 && check.Differences == 0 {
-		check.Detail = "these may do less than at the source; if they need that, change the policies of keys; " +
+		check.Detail = "these may do less than at the source; if they need that, enable keys that wait for a review, " +
+			"or change their policies; " +
 			"for visitors, write a policy with only allowances, " +
 			"and put it after the finish: mc anonymous set-json FILE ALIAS/BUCKET; " +
 			"do not reuse MinIO's, whose denials would lock keys out here; see \"Visitors\" in IMPORT.md"
