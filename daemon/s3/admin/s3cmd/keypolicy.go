@@ -31,7 +31,7 @@ which statement decides a request. For a policy that several keys share, see wee
 			Short: "Give a key a policy, or replace the one of that name",
 			Long: `Give the key NAME the policy in FILE, under the name POLICY. With - as FILE, the policy is
 read from standard input. It takes effect at once on every master, also for temporary
-credentials. You can safely repeat the command.` + adminHelp,
+credentials. You can safely repeat the command.` + meaningHelp + adminHelp,
 			Example: `  weedd s3 key policy put app read-only read-only.json`,
 		}),
 		withKeyPolicies(s3admin.Show, showPolicy, &cobra.Command{

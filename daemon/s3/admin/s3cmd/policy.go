@@ -34,7 +34,7 @@ key alone needs no name of its own; see weedd s3 key policy.`,
 			Use:   "put POLICY FILE",
 			Short: "Add a named policy, or replace its text",
 			Long: `Store the policy in FILE under the name POLICY. With - as FILE, it is read from standard input.
-A warning names what has no effect in weedd. You can safely repeat the command.` + adminHelp,
+A warning names what has no effect in weedd. You can safely repeat the command.` + meaningHelp + adminHelp,
 			Example: `  weedd s3 policy put backups backups.json`,
 		}),
 		changingPolicy(s3admin.Show, &cobra.Command{
@@ -155,3 +155,8 @@ func policyTable(list s3admin.PolicyList) string {
 	table.Flush()
 	return b.String()
 }
+
+const meaningHelp = `
+
+The policy has Amazon's meaning. One that was written for MinIO can then allow more: a denial
+of s3:DeleteObject does not cover old versions. mc admin policy create keeps MinIO's meaning.`

@@ -382,7 +382,7 @@ type keyRights struct {
 }
 
 const warningOfCopies = "Key %s has copies of its policies, and is in no group, so it keeps its rights " +
-	"when you change a named policy or a group. To narrow it, use weedd s3 key policy, not mc."
+	"when you change a named policy or a group. weedd s3 key policy remove takes a copy away."
 
 // rightsOf shares the holder's policies if the key can. Otherwise it gives it the copies, with their doubts.
 func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy, doubts []string) keyRights {
@@ -455,7 +455,7 @@ func (e *Export) policiesOf(h holder) (policies []metadata.KeyPolicy, doubts []s
 		e.warn(wider)
 	}
 	if err := metadata.CheckKeyPolicies(policies); err != nil {
-		return nil, append(doubts, unfit+" "+err.Error()+" Give it shorter ones with weedd s3 key policy put.")
+		return nil, append(doubts, unfit+" "+err.Error()+" Create shorter ones with mc admin policy, and attach them.")
 	}
 	slices.SortFunc(policies, func(a, b metadata.KeyPolicy) int { return strings.Compare(a.Name, b.Name) })
 	return policies, doubts

@@ -162,7 +162,7 @@ func (s *share) add(p plannedPolicy) {
 	s.translations = append(s.translations, p.translation)
 	asStored := metadata.KeyPolicy{Name: p.Name, Text: p.Text}
 	if err := policy.CheckDenials(asStored, metadata.CheckBucketName); err != nil {
-		warning := fmt.Sprintf("%v To replace the policy: weedd s3 policy put %s FILE", err, p.Name)
+		warning := fmt.Sprintf("%v To replace the policy: mc admin policy create ALIAS %s FILE", err, p.Name)
 		s.warnings = append(s.warnings, warning)
 	}
 }
