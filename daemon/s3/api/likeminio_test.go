@@ -269,6 +269,20 @@ func TestAPlusInACopysSourceIsAPlusOnlyInABucketLikeMinIO(t *testing.T) {
 	}
 }
 
+func TestMcDoesNotSeemToCloseABucketWhoseVisitorsStay(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.likeMinIO(true)
+	const mc = "User-Agent: MinIO (linux; amd64) minio-go/v7.0.90 mc/RELEASE"
+	const asImported = `{"Version":"2012-10-17","Statement":[{"Action":["s3:GetObject"],"Condition":{"Null":{"aws:userid":["true"]}},` +
+		`"Effect":"Allow","Principal":{"AWS":["*"]},"Resource":["arn:aws:s3:::bucket/*"]}]}`
+	asEdited := strings.Replace(asImported, `"Effect"`, `"Sid":"","Effect"`, 1)
+	l.ann.send("PUT /bucket?policy", asImported, mc).is(204)
+	l.ann.send("PUT /bucket?policy", asEdited, mc).is(400, "still open", "set-json FILE ALIAS/bucket")
+	l.ann.send("PUT /bucket?policy", strings.Replace(asEdited, "Allow", "Deny", 1), mc).is(204)
+	l.ann.send("PUT /bucket?policy", asEdited).is(204)
+}
+
 func TestAnEmptyListOfStatementsMakesOnlyABucketLikeMinIOPrivate(t *testing.T) {
 	t.Parallel()
 	const empty = `{"Version": "2012-10-17", "Statement": []}`

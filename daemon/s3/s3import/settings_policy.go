@@ -186,7 +186,7 @@ func (s *settings) noteNewAccess(allows, isForVisitors bool) {
 		s.note("As at MinIO, it applies only to anonymous requests. " +
 			"For that, each statement gets a condition on aws:userid, " +
 			"and lists the actions that it covers at MinIO. " +
-			"So mc anonymous set none cannot close the bucket; replace or delete the policy instead.")
+			"So mc anonymous set is refused for the bucket; use mc anonymous set-json instead.")
 	} else {
 		s.noteRoutine("What it allows to everybody, weedd also allows to all keys. " +
 			"MinIO allows it only to anonymous requests.")

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
@@ -73,11 +75,40 @@ func readPolicy(r *s3request.Request, b *metadata.Bucket) (metadata.UpdateBucket
 		return metadata.UpdateBucket{}, s3error.New(s3error.MalformedPolicy, "The policy has a byte order mark, or is in UTF-16. Save it as UTF-8 without a byte order mark.")
 	case hasEmptyList(document) && b.LikeMinIO:
 		return metadata.UpdateBucket{Policy: new("")}, nil
+	case b.LikeMinIO && isEditOfMCInVain(r, document):
+		return metadata.UpdateBucket{}, s3error.New(s3error.InvalidRequest, adviceOnVisitors, b.Name)
 	case hasEmptyList(document):
 		return metadata.UpdateBucket{}, s3error.New(s3error.MalformedPolicy,
 			"A policy needs a Statement. To have none, delete the bucket's policy with DeleteBucketPolicy.")
 	}
 	return metadata.UpdateBucket{Policy: new(string(document))}, policy.CheckSyntax(string(document))
+}
+
+const adviceOnVisitors = "Nothing was changed, and the bucket is still open to visitors: its policy allows them " +
+	"access under a condition, which mc anonymous set does not remove. To close the bucket, put " +
+	`{"Version":"2012-10-17","Statement":[]} into a file, and run: mc anonymous set-json FILE ALIAS/%s. ` +
+	"That command also takes any other policy."
+
+// isEditOfMCInVain reports whether "mc anonymous set" sends back an allowance for visitors, as an import has written it.
+// mc would report success, while the bucket stays open. Only such an edit gives each statement an empty Sid.
+func isEditOfMCInVain(r *s3request.Request, document []byte) bool {
+	var p struct {
+		Statement []struct {
+			Sid       *string
+			Effect    string
+			Condition struct{ Null map[string][]string }
+		}
+	}
+	if !strings.Contains(r.HTTP.UserAgent(), "minio-go/") || json.Unmarshal(document, &p) != nil {
+		return false
+	}
+	for _, s := range p.Statement {
+		isForVisitors := slices.Equal(s.Condition.Null["aws:userid"], []string{"true"})
+		if s.Effect == "Allow" && isForVisitors && s.Sid != nil && *s.Sid == "" {
+			return true
+		}
+	}
+	return false
 }
 
 // hasEmptyList reports whether a document is a policy with an empty list of statements. With such a one, applications
