@@ -35,7 +35,7 @@ type backedUp struct {
 	functions                       string // for every script
 	create, change, settle, compare string
 	restart, stop, start            string // what root does before the last block of the set-up, and around the restore
-	playWithCopy                    string // changes what a trial has restored
+	playWithCopy                    string // changes and probes what a trial has restored
 	asNobody                        bool
 }
 
@@ -66,8 +66,11 @@ wal=$(psql -Atc 'SELECT pg_walfile_name(pg_switch_wal())')
 await "SELECT last_archived_wal >= '$wal' FROM pg_stat_archiver"`,
 	compare: `await 'SELECT NOT pg_is_in_recovery()'; rows | cmp - wanted`,
 	// A copy that archives has sent all its WAL once it has stopped.
-	playWithCopy: `insert 10; pg_ctlcluster 15 main restart`,
-	asNobody:     true,
+	// PostgreSQL takes an exit code of up to 125 for the end of the WAL, so only a missing file may give one.
+	playWithCopy: `insert 10; pg_ctlcluster 15 main restart
+fetch() { cd 15/main; sh -c "$(psql -Atc 'SHOW restore_command' | sed 's/%f/00000009.history/; s/%p/fetched/')" >&2 || echo $?; }
+[ "$(fetch)" = 1 ]; mv ca.pem ca.away; [ "$(fetch)" = 255 ]; mv ca.away ca.pem`,
+	asNobody: true,
 }
 
 func TestBackupProgramsForFiles(t *testing.T) {
