@@ -429,28 +429,40 @@ func TestRecoveredMetadataDoesNotReplaceMetadataThatWorks(t *testing.T) {
 }
 
 // Rule N10. All start at once, as on a host with disks, so the other two have a majority for their old metadata.
+// The recovered master uses its own instead if its first try follows its election, before they have joined. That race
+// is lost in up to half of the attempts on a busy machine, and must be reported too.
 func TestARecoveryIsReportedAlthoughTheOthersKeepTheirMetadata(t *testing.T) {
 	t.Parallel()
-	daemontest.Run(t, func(t *testing.T) {
-		c := daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)
-		c.Expect(warnings.StateLost...)
-		c.Expect("recovered metadata of S3 is not used")
-		founded, left := c.AwaitMetadata(), c.Nodes[0]
-		key := submitFile(c, left)
-		killNodes(c.Nodes...)
-		recoverNode(t, left, daemon.RecoverOptions{})
-		for _, n := range c.Nodes[1:] {
-			loseDirs(t, n, "raft")
+	const attempts = 25
+	for range attempts {
+		var isKept bool
+		daemontest.Run(t, func(t *testing.T) { isKept = recoverBesideOldMetadata(t) })
+		if isKept || t.Failed() {
+			return
 		}
-		startNodes(c.Nodes...)
-		if s := c.AwaitMetadata(); s.Founding != founded.Founding {
-			t.Fatalf("the recovered metadata is used: %+v", s)
-		}
-		c.AwaitProblem("that the metadata may lack changes", func(p cluster.ViewProblem) bool { return p.Type == "sweep-spares" })
-		if spared := metadataSummary(t, left).Spared; spared <= key {
-			t.Errorf("the sweep spares keys below %d, but %d was given out", spared, key)
-		}
-	})
+	}
+	t.Errorf("the recovered metadata was used in each of %d attempts", attempts)
+}
+
+// recoverBesideOldMetadata checks that a recovery is reported, and returns whether the old metadata has stayed in use.
+func recoverBesideOldMetadata(t *testing.T) (isKept bool) {
+	c := daemontest.Start(t, 3, daemontest.WithS3, fewVolumes)
+	c.Expect(warnings.StateLost...)
+	c.Expect("recovered metadata of S3 is not used")
+	founded, left := c.AwaitMetadata(), c.Nodes[0]
+	key := submitFile(c, left)
+	killNodes(c.Nodes...)
+	recoverNode(t, left, daemon.RecoverOptions{})
+	for _, n := range c.Nodes[1:] {
+		loseDirs(t, n, "raft")
+	}
+	startNodes(c.Nodes...)
+	isKept = c.AwaitMetadata().Founding == founded.Founding
+	c.AwaitProblem("that the metadata may lack changes", func(p cluster.ViewProblem) bool { return p.Type == "sweep-spares" })
+	if spared := metadataSummary(t, left).Spared; spared <= key {
+		t.Errorf("the sweep spares keys below %d, but %d was given out", spared, key)
+	}
+	return isKept
 }
 
 // Rule N10. The other two masters return as new members, with their old metadata still on disk.
