@@ -243,22 +243,24 @@ func TestOnlyABucketLikeMinIOTakesARuleWithoutAFilter(t *testing.T) {
 	l.ann.send("GET /bucket?lifecycle", "").is(200, "<Filter></Filter>", "<Days>1</Days>")
 }
 
-func TestAPlusInACopysSourceIsAPlusOnlyInABucketLikeMinIO(t *testing.T) {
+func TestTheClientAndTheBucketDecideWhatAPlusInACopysSourceMeans(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.ann.send("PUT /bucket/a%20b", "with a space").is(200)
 	l.ann.send("PUT /bucket/a%2Bb", "with a plus").is(200)
 	l.ann.send("PUT /bucket/c%20d", "only with a space").is(200)
 	l.ann.send("PUT /bucket/e%2Bf", "only with a plus").is(200)
-	const minioJS, s5cmd = "MinIO (linux; x64) minio-js/8.0.5", "aws-sdk-go/1.44.298"
+	const minioJS, s5cmd, other = "MinIO (linux; x64) minio-js/8.0.5", "aws-sdk-go/1.44.298", "aws-sdk-js/3.700.0"
 	for _, c := range []struct {
 		isLikeMinIO         bool
 		agent, source, want string
 	}{
-		{false, minioJS, "a+b", "with a space"},
+		{false, minioJS, "a+b", "with a plus"},
+		{false, other, "a+b", "with a space"},
+		{true, other, "a+b", "with a plus"},
 		{true, minioJS, "a+b", "with a plus"},
 		{true, minioJS, "a%20b", "with a space"},
-		{true, minioJS, "c+d", "only with a space"},
+		{true, other, "c+d", "only with a space"},
 		{true, s5cmd, "a+b", "with a space"},
 		{true, s5cmd, "a%2Bb", "with a plus"},
 		{true, s5cmd, "e+f", "only with a plus"},

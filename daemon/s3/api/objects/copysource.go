@@ -50,24 +50,24 @@ func (h *Handlers) sourceOf(r *s3request.Request) (copySource, error) {
 	return source, err
 }
 
-// readCopySource parses the header. minio-js leaves a plus as it is, and s5cmd sends a space as one. So in a bucket
-// like MinIO, the object that exists decides. If both do, the client does.
+// readCopySource parses the header. Clients differ on a plus: minio-js always means a plus, and s5cmd a space. For
+// others it is a space, as at Amazon, except in a bucket like MinIO. There the object that exists decides.
 func (h *Handlers) readCopySource(r *s3request.Request) (copySource, error) {
 	text := r.Header(sourceHeader)
 	withSpace, err := parseCopySource(text)
 	if err != nil || !strings.Contains(text, "+") {
 		return withSpace, err
 	}
+	withPlus, err := parseCopySource(strings.ReplaceAll(text, "+", "%2B"))
+	if err != nil || strings.Contains(r.HTTP.UserAgent(), "minio-js/") {
+		return withPlus, err
+	}
 	b, err := r.PeekAt(h.metadata, withSpace.bucket)
 	if err != nil || !b.LikeMinIO {
 		return withSpace, err
 	}
-	withPlus, err := parseCopySource(strings.ReplaceAll(text, "+", "%2B"))
-	if err != nil {
-		return withPlus, err
-	}
-	readings := []copySource{withSpace, withPlus}
-	if strings.Contains(r.HTTP.UserAgent(), "minio-js/") {
+	readings := []copySource{withPlus, withSpace}
+	if mayBeS5cmd := strings.Contains(r.HTTP.UserAgent(), "aws-sdk-go/"); mayBeS5cmd {
 		slices.Reverse(readings)
 	}
 	for _, source := range readings {
