@@ -161,6 +161,7 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 					return started(ctx, n)
 				},
 			}))
+			awaitReady(t, n) // the probe has not waited for a node that holds no copy
 			serves(t, n, nodes)
 			if objects != nil {
 				objects.addVersion(t, n, []int{1000, 5 << 20}[i%2]) // the long one has padded records, and takes a bypass between new nodes
