@@ -39,11 +39,13 @@ func everySetting() *metadata.UpdateBucket {
 		Replica:       &metadata.ReplicaRole{Key: "bob"},
 
 		LikeMinIO: new(true), NamedOriginsOnly: new(true),
+
+		Expect: &metadata.Expectation{Every: 24 * time.Hour, Prefix: "snapshots/"},
 	}
 }
 
 // madeAnew are the fields of a bucket that each store has its own values for.
-var madeAnew = []string{"ID", "Usage", "ActiveKey", "Folders", "Import"} // the mark of an import returns changed, and has tests of its own
+var madeAnew = []string{"ID", "Usage", "Wait", "ActiveKey", "Folders", "Import"} // the mark of an import returns changed, and has tests of its own
 
 func TestEverySettingOfABucketIsBackedUpAndRestored(t *testing.T) {
 	a, ctx, photos := newArchive(t), t.Context(), metadata.BucketRef{Name: "photos"}

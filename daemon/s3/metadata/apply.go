@@ -105,6 +105,7 @@ func execute(w *writer, c *Command) (Result, error) {
 	// A command without Revised is decided by the rules of older builds, so that all members reach the same outcome.
 	who.Unrevised = !c.Revised && who.Policies == nil // no older build has seen a key with policies
 	w.who, w.via, w.caller = who, c.Via, &c.Caller
+	w.rewinds = !c.UndoableTo.IsZero()
 	w.policyVersion = max(basePolicyVersion, c.PolicyVersion)
 	switch kind := commandKinds[name]; {
 	case c.Caller.Manages:

@@ -27,6 +27,13 @@ func BenchmarkPutWithAWebhook(b *testing.B) {
 	benchmarkPut(b, l)
 }
 
+// Each of its uploads is noted, as if no two came within a second.
+func BenchmarkPutThatIsExpected(b *testing.B) {
+	l := newLab(b)
+	l.must(expecting(metadata.Expectation{Every: nightly.Every}))
+	benchmarkPut(b, l)
+}
+
 func benchmarkPut(b *testing.B, l *lab) {
 	c := l.stamp(l.put("2026/01/a-picture-of-a-cat.jpg", l.content(100_000)))
 	c.PutObject.Meta.Headers = []metadata.Pair{{Name: "Content-Type", Value: "image/jpeg"}}

@@ -33,6 +33,7 @@ var fieldsByUse = map[string]string{
 	"the limit of all backlogs":                     "Command.LimitFeeds Change.InReserve",
 	"webhooks with --buckets, --exact or --overlap": "PutTarget.WithRules Target.Buckets Target.Exact Target.OverlapUntil Change.Headers",
 	"buckets like MinIO":                            "CreateBucket.LikeMinIO CreateBucket.NamedOriginsOnly DeclareBucket.LikeMinIO UpdateBucket.LikeMinIO UpdateBucket.NamedOriginsOnly",
+	"expected uploads":                              "DeclareBucket.Expect UpdateBucket.Expect",
 	"conditions in CreateMultipartUpload":           "CreateUpload.Condition",
 	"objects with a client's key":                   "Content.Customer Part.Customer Object.KeyCheck CreateUpload.KeyCheck",
 	"imports":                                       "Command.Import CreateBucket.Import Object.SourceID",

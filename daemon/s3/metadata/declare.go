@@ -76,6 +76,7 @@ type DeclareBucket struct {
 	Versioning bool
 	CORS       []s3rules.CORSRule
 	LikeMinIO  bool
+	Expect     Expectation
 }
 
 // DeclaredAccess is what a declared key gets if it is new. It comes in the key's own command, so that the key
@@ -174,7 +175,7 @@ func declareBucket(w *writer, who rights.Principal, c *DeclareBucket) (Result, e
 		return Result{}, nil
 	}
 	policyChange, err := declaredPolicy(w.policyVersion, c)
-	if err := cmp.Or(err, s3rules.CheckCORS(c.CORS)); err != nil {
+	if err := cmp.Or(err, s3rules.CheckCORS(c.CORS), c.Expect.Check()); err != nil {
 		return Result{}, err
 	}
 	create := CreateBucket{LikeMinIO: c.LikeMinIO}
@@ -199,6 +200,10 @@ func storeDeclaredSettings(w *writer, b *bucket, c *DeclareBucket, policyChange 
 	}
 	if c.Versioning {
 		b.Versioning = VersioningEnabled
+		w.putBucket(b)
+	}
+	if c.Expect.Every != 0 {
+		w.expect(b, c.Expect)
 		w.putBucket(b)
 	}
 	if len(c.CORS) > 0 {

@@ -85,6 +85,7 @@ var laterFeatures = append(laterSettings(), []feature{
 	}},
 	{"NamedPolicy.Version", 7, func(c *Command) bool { return orZero(c.ChangePolicy).Policy.Version != 0 }},
 	{"NamedPolicy.Draft", 7, func(c *Command) bool { return orZero(c.ChangePolicy).Policy.Draft != PolicyDraft{} }},
+	{"DeclareBucket.Expect", 7, func(c *Command) bool { return orZero(c.DeclareBucket).Expect != Expectation{} }},
 }...)
 
 // Version returns the lowest protocol version that knows all of c.

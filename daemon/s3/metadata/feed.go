@@ -86,7 +86,9 @@ func (w *writer) newSequencer() Sequencer {
 
 // announce adds an event to the feeds of a bucket, in the batch of the change itself (rule N20). The version o is
 // the one that was written, changed or removed. Call it after the command's last check. It cannot refuse.
+// It also notes an upload that the bucket expects.
 func (w *writer) announce(b *bucket, event Event, key string, o *object) {
+	w.noteUpload(b, event, key)
 	if len(b.Bound)+len(b.Webhooks) == 0 {
 		return
 	}

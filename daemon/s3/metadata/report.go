@@ -249,6 +249,9 @@ func describeSettings(c *UpdateBucket) string {
 	} else if c.LikeMinIO != nil {
 		parts = append(parts, `no mark "like MinIO"`)
 	}
+	if c.Expect != nil {
+		parts = append(parts, "the setting to expect "+c.Expect.String())
+	}
 	if c.Replica != nil && c.Replica.IsReadOnly() {
 		parts = append(parts, fmt.Sprintf("the role of a replica for key %q", c.Replica.Key))
 	} else if c.Replica != nil {

@@ -140,6 +140,9 @@ type bucketRow struct {
 	Import  ImportMark
 
 	LikeMinIO, NamedOriginsOnly bool
+
+	Expect Expectation
+	Wait   UploadWait
 }
 
 // objectHead is what a listing decodes of an object.

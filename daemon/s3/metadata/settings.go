@@ -50,6 +50,9 @@ type Bucket struct {
 
 	LikeMinIO        bool // see likeminio.go
 	NamedOriginsOnly bool // no default opens it to the pages of all origins, because the source of its import did not
+
+	Expect Expectation
+	Wait   UploadWait
 }
 
 // UpdateBucket replaces the settings that are not nil.
@@ -74,6 +77,8 @@ type UpdateBucket struct {
 	Replica *ReplicaRole // for admins; the zero value ends the role
 
 	LikeMinIO, NamedOriginsOnly *bool // for admins
+
+	Expect *Expectation // for admins; the zero value deletes it
 }
 
 // PublicAccessChange sets a bucket's public access block, or with nil deletes it.
@@ -184,6 +189,9 @@ var bucketSettings = []setting{
 		store: func(u *update) { u.b.LikeMinIO = *u.LikeMinIO }},
 	{name: "NamedOriginsOnly", since: 6,
 		store: func(u *update) { u.b.NamedOriginsOnly = *u.NamedOriginsOnly }},
+	{name: "Expect", since: 7,
+		check: func(u *update) error { return u.Expect.Check() },
+		store: func(u *update) { u.w.expect(u.b, *u.Expect) }},
 
 	// These three depend on each other, so an accessChange checks and stores them together.
 	{name: "Ownership", put: policy.PutBucketOwnershipControls},
@@ -198,5 +206,5 @@ func (b *bucket) brief() *Bucket {
 	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage,
 		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota, Encryption: b.Encryption, Replica: b.Replica, Import: b.Import,
 		PublicAccess: b.Access.Block, PublicPolicy: b.Access.PublicPolicy, Ownership: b.Access.Ownership,
-		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly}
+		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly, Expect: b.Expect, Wait: b.Wait}
 }

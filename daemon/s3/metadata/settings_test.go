@@ -15,6 +15,7 @@ var noSettings = map[string]string{
 	"ID":           "the store draws it",
 	"Grants":       "Command.Grant changes them, one key at a time",
 	"Usage":        "the store counts it",
+	"Wait":         "the store notes it",
 	"PublicPolicy": "it follows from Policy",
 	"ActiveKey":    "it is the store's",
 	"Folders":      "they follow from the policies, for one caller",

@@ -18,6 +18,7 @@ type writer struct {
 	// Of the command that is being carried out.
 	who           rights.Principal
 	via           Via
+	rewinds       bool // it is a step of a rewind
 	caller        *Caller
 	policyVersion uint8 // the protocol version as which its policies are read
 

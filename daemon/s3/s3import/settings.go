@@ -357,7 +357,7 @@ func (s *settings) updateOf(b *metadata.Bucket) (change metadata.UpdateBucket, d
 	wanted := s.Bucket
 	wanted.Owner, wanted.Grants, wanted.Quota = b.Owner, b.Grants, b.Quota
 	wanted.Replica, wanted.Notifications = b.Replica, b.Notifications
-	wanted.LikeMinIO = b.LikeMinIO
+	wanted.LikeMinIO, wanted.Expect = b.LikeMinIO, b.Expect
 	if !b.LikeMinIO { // a master may be too old for this setting
 		wanted.NamedOriginsOnly = b.NamedOriginsOnly
 	}

@@ -68,6 +68,13 @@ func TestABucketFromMinIOIsMarkedUnlessAMasterIsTooOld(t *testing.T) {
 	}
 }
 
+func TestAnImportLeavesWhatABucketExpects(t *testing.T) {
+	b := metadata.Bucket{Expect: metadata.Expectation{Every: time.Hour}}
+	if change, differs := new(settings).updateOf(&b); differs || change.Expect != nil {
+		t.Errorf("the change is %+v", change)
+	}
+}
+
 func TestTheOriginsOfAnotherStoreDoNotCome(t *testing.T) {
 	s, err := readSettings(t, false, answers{"origin": "*", "location": "<LocationConstraint/>"})
 	if err != nil {

@@ -39,6 +39,9 @@ type bucketLine struct {
 
 	LikeMinIO        bool `json:"like_minio,omitempty"`
 	NamedOriginsOnly bool `json:"named_origins_only,omitempty"`
+
+	ExpectEverySeconds int64  `json:"expect_every_seconds,omitempty"`
+	ExpectPrefix       string `json:"expect_prefix,omitempty"`
 }
 
 func encodeImport(m metadata.ImportMark) text {
@@ -62,6 +65,7 @@ func encodeBucket(b *metadata.Bucket) bucketLine {
 		Website: website(b.Website), Encryption: bucketEncryption(b.Encryption), Replica: replica(b.Replica),
 		Notifications: convert(b.Notifications, encodeNotificationRule), ImportingFrom: encodeImport(b.Import),
 		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly,
+		ExpectEverySeconds: b.Expect.Seconds(), ExpectPrefix: b.Expect.Prefix,
 	}
 }
 
@@ -76,6 +80,7 @@ func (d *MetadataDecoder) beginBucket(b *bucketLine) (*metadata.Item, error) {
 		Website: metadata.Website(b.Website), Encryption: metadata.BucketEncryption(b.Encryption), Replica: metadata.ReplicaRole(b.Replica),
 		Notifications: convert(b.Notifications, decodeNotificationRule), Import: decodeImport(b.ImportingFrom),
 		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly,
+		Expect: metadata.Expectation{Every: time.Duration(b.ExpectEverySeconds) * time.Second, Prefix: b.ExpectPrefix},
 	}}, nil
 }
 
