@@ -123,7 +123,10 @@ func (v View) Health() string {
 		count[p.Severity]++
 	}
 	warnings := volume.Count(count[SeverityWarn], "warning")
-	headlined := slices.IndexFunc(v.Problems, func(p ViewProblem) bool { return p.Headline != "" })
+	// Trouble of the store comes before an overdue bucket, since it may be the cause.
+	isOverdue := func(p ViewProblem) bool { return p.Type == BucketOverdue }
+	headlined := slices.IndexFunc(v.Problems, func(p ViewProblem) bool { return p.Headline != "" && !isOverdue(p) })
+	overdue := slices.IndexFunc(v.Problems, isOverdue)
 	switch {
 	case headlined >= 0 && v.Problems[headlined].Severity == SeverityError:
 		return v.Problems[headlined].Headline + ", " + volume.Count(count[SeverityError], "error")
@@ -145,6 +148,8 @@ func (v View) Health() string {
 		return "degraded, " + warnings
 	case v.S3.IsUnchecked():
 		return NotKnownYet + ": the objects of S3 are being checked"
+	case overdue >= 0:
+		return v.Problems[overdue].Headline + ", " + warnings
 	case count[SeverityWarn] > 0:
 		return "healthy, " + warnings
 	}

@@ -377,6 +377,9 @@ type S3Usage struct {
 
 	Importing   int64    `json:"importing,omitempty"`   // buckets whose import is not finished
 	FirstImport S3Import `json:"first_import,omitzero"` // of these, by name
+
+	Expected []S3Expected `json:"expected,omitempty"` // the buckets that expect uploads and are due first
+	Overdue  int64        `json:"overdue,omitempty"`  // buckets, listed or not
 }
 
 // S3Import is the unfinished import of a bucket.

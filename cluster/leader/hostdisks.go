@@ -252,7 +252,9 @@ func leavingDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem
 
 // mayLackData reports whether a disk that is not used could have something that the store lacks.
 func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
-	isLoss := func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError || p.Headline != "" }
+	isLoss := func(p cluster.ViewProblem) bool {
+		return p.Severity == cluster.SeverityError || p.Headline != "" && p.Type != cluster.BucketOverdue
+	}
 	return v.Summary.NotWhole > 0 || v.AwaitsReports() || slices.ContainsFunc(problems, isLoss)
 }
 

@@ -63,6 +63,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)
 		problems = append(problems, expiryProblems(s.Contents.Expiring)...)
 		problems = append(problems, importProblems(s.Contents.Usage)...)
+		problems = append(problems, overdueProblems(s.Contents.Usage)...)
 	}
 	return append(problems, withDownServers(v, returnHelpsSalvage, metadataLossProblems(v)...)...)
 }

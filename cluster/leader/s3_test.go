@@ -55,6 +55,7 @@ var s3Cases = []problemCase{
 		s.Contents.Expiring = cluster.S3Expiring{Count: 2, Key: "app", At: time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)}
 	})},
 	{is: "bucket-near-quota", says: "2 buckets are near their quota or at it; bucket logs uses 99% of its quota", cause: withS3(nearTheirQuota)},
+	{is: "bucket-overdue", says: "bucket db expects an upload every 24h", cause: withS3(withOverdueBucket)},
 	{is: "issuer-fails", says: "m2:9333 cannot fetch the keys of the issuer https://id.example.org", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].FailingIssuer = "https://id.example.org" })},
 	{is: "audit-log-drops", says: "m2:9333: the audit log of S3 is incomplete: no space", cause: withS3(func(s *cluster.ViewS3) { s.Members[1].AuditTrouble = "no space" })},
 	{is: "encryption-key-missing", says: "lack the active encryption key k2: m2:9333 has k1 and k9; copy its line from the key file of m1:9333", cause: withS3(func(s *cluster.ViewS3) {
@@ -90,6 +91,13 @@ func sealWith(s *cluster.ViewS3, active string, keys ...string) {
 
 func nearTheirQuota(s *cluster.ViewS3) {
 	s.Contents.Usage = cluster.S3Usage{NearQuota: 2, Listed: []cluster.S3BucketUsage{{Name: "photos", QuotaUsed: 0.9}, {Name: "logs", QuotaUsed: 0.999}}}
+}
+
+func withOverdueBucket(s *cluster.ViewS3) {
+	s.Contents.Usage = cluster.S3Usage{Overdue: 1, Expected: []cluster.S3Expected{
+		{Bucket: "db", EverySeconds: 86400, Overdue: true},
+		{Bucket: "web", EverySeconds: 86400},
+	}}
 }
 
 func beingImported(s *cluster.ViewS3) {
@@ -153,6 +161,8 @@ func TestS3IsHealthyOnlyWhileItCanLoseAHost(t *testing.T) {
 		}{
 			{func(*cluster.ViewS3) {}, "healthy"},
 			{nearTheirQuota, "healthy"},
+			{withOverdueBucket, "bucket db is overdue, 1 warning"},
+			{func(s *cluster.ViewS3) { withOverdueBucket(s); s.Members[2].Current = false }, "degraded, 2 warnings"},
 			{func(s *cluster.ViewS3) { s.Contents.GarbageOverdueSeconds, s.Contents.AheadSeconds = 3600, 60 }, "healthy"},
 			{func(s *cluster.ViewS3) { s.Contents.Recovered = true }, "metadata may be lost, 1 warning"},
 			{func(s *cluster.ViewS3) { s.Members[2].Current = false }, "degraded, 1 warning"},

@@ -435,6 +435,17 @@ groups:
             uploads, or raise the quota.
           command: "weedd s3 bucket list"
 
+      - alert: WeeddBucketOverdue
+        expr: max by (cluster, bucket) (weedd_s3_bucket_overdue) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Bucket {{ $labels.bucket }} has not got the upload that it expects"
+          description: >-
+            The job that writes to it has stopped, or fails. Read its log, and run it. The status names the key that
+            wrote last.
+          command: "weedd status; weedd s3 bucket list"
+
       # The age is kept in the metadata, so it outlasts a change of its leader. It also rises while a target fails,
       # rejects a key, or is paused.
       - alert: WeeddTargetBehind

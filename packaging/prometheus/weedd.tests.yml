@@ -522,6 +522,8 @@ tests:
     input_series:
       - {series: 'weedd_s3_bucket_quota_used_ratio{cluster="a",bucket="logs"}', values: "0.95x30"}
       - {series: 'weedd_s3_bucket_quota_used_ratio{cluster="a",bucket="photos"}', values: "0.89x30"}
+      - {series: 'weedd_s3_bucket_overdue{cluster="a",bucket="db"}', values: "1x30"}
+      - {series: 'weedd_s3_bucket_overdue{cluster="a",bucket="logs"}', values: "0x30"}
       - {series: 'weedd_s3_access_keys_expiring{cluster="a"}', values: "0x30"}
       - {series: 'weedd_s3_access_keys_expiring{cluster="soon"}', values: "2x30"}
       - {series: 'weedd_s3_audit_lines_total{cluster="a",result="written"}', values: "0+10x30"}
@@ -534,6 +536,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="WeeddAccessKeyExpires",cluster="soon"}', value: 1}
           - {labels: '{alertname="WeeddBucketNearQuota",cluster="a",bucket="logs"}', value: 1}
+          - {labels: '{alertname="WeeddBucketOverdue",cluster="a",bucket="db"}', value: 1}
           - {labels: '{alertname="WeeddAuditLogDrops",cluster="full"}', value: 1}
 
   - name: losses of S3

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	sealedRounds = flag.Int("sealed-rounds", 9, "rounds of BenchmarkEncryption and BenchmarkCustomerKey")
+	sealedRounds = flag.Int("sealed-rounds", 9, "rounds of BenchmarkEncryption and the benchmarks like it")
 	sealedTurn   = flag.Duration("sealed-turn", time.Second, "how long each side works in such a round")
 )
 

@@ -99,7 +99,7 @@ func startWithAllMetrics(t *testing.T) *daemontest.Cluster {
 		t.Fatal(err)
 	}
 	limits := limitsLab{Cluster: c, t: t}
-	limits.change(s3admin.BucketsPath, `{"action":"set","name":"open","quota_bytes":1000}`)
+	limits.change(s3admin.BucketsPath, `{"action":"set","name":"open","quota_bytes":1000,"expect_every_seconds":86400}`)
 	limits.change(s3admin.KeysPath, `{"action":"set","name":"app","request_limit":1}`)
 	app.expect(200, n, "GET", "/", nil)
 	app.expect(503, n, "GET", "/", nil)

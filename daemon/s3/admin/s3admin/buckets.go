@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"time"
@@ -66,6 +67,8 @@ type Bucket struct {
 	CORS    []declaration.CORSRule `json:"cors,omitempty"` // only in a ChangedBucket
 
 	Import cluster.S3Import `json:"import,omitzero"` // until it is finished
+
+	Expected cluster.S3Expected `json:"expected,omitzero"`
 }
 
 // BucketList is the response to a GET of BucketsPath.
@@ -74,7 +77,8 @@ type BucketList struct {
 }
 
 // BucketChange is the body of a POST to BucketsPath. What is nil stays as it is. Adding a bucket
-// that exists is refused unless it is as asked for, or lacks only its quota, its versioning or its CORS rules.
+// that exists is refused unless it is as asked for, or lacks only its quota, its versioning, its CORS rules
+// or its expectation of uploads.
 type BucketChange struct {
 	Action Action  `json:"action"`
 	Name   string  `json:"name"`
@@ -88,6 +92,22 @@ type BucketChange struct {
 	CORS       []declaration.CORSRule `json:"cors,omitzero"`        // empty for none
 
 	LikeMinIO *bool `json:"like_minio,omitempty"`
+
+	ExpectEverySeconds *int64  `json:"expect_every_seconds,omitempty"` // 0 expects no upload, and removes the prefix
+	ExpectPrefix       *string `json:"expect_prefix,omitempty"`
+}
+
+// expectation returns e as c asks for it.
+func (c BucketChange) expectation(e metadata.Expectation) metadata.Expectation {
+	if c.ExpectEverySeconds != nil {
+		seconds := min(max(*c.ExpectEverySeconds, -1), math.MaxInt32) // invalid ones stay so, and do not overflow
+		e.Every = time.Duration(seconds) * time.Second
+	}
+	if e.Every == 0 {
+		e.Prefix = ""
+	}
+	e.Prefix = *cmp.Or(c.ExpectPrefix, &e.Prefix)
+	return e
 }
 
 // apply returns b as c asks for it.
@@ -111,7 +131,8 @@ func (c BucketChange) apply(b metadata.Bucket) (_ metadata.Bucket, err error) {
 	if b.LikeMinIO && c.ACL != nil && b.ACL.IsPublic() {
 		return b, fmt.Errorf("%w: an ACL allows nothing in a bucket like MinIO; give it a policy instead", volume.ErrBadRequest)
 	}
-	return b, cmp.Or(err, metadata.CheckQuota(b.Quota))
+	b.Expect = c.expectation(b.Expect)
+	return b, cmp.Or(err, metadata.CheckQuota(b.Quota), b.Expect.Check())
 }
 
 // ChangedBucket is the response to a BucketChange.
@@ -120,13 +141,15 @@ type ChangedBucket struct {
 	Changed bool   `json:"changed"`
 }
 
-func bucketOf(b metadata.Bucket) Bucket {
+func (s server) bucketOf(b metadata.Bucket) Bucket {
 	out := Bucket{
 		Name: b.Name, Owner: b.Owner, Rights: map[string]Right{}, ACL: cmp.Or(string(b.ACL), private), Created: b.Created.UTC(),
 		Objects: b.Usage.Objects, Uploads: b.Usage.Uploads, Bytes: b.Usage.Bytes, OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers,
 		QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Versioning: cmp.Or(strings.ToLower(string(b.Versioning)), "off"), ObjectLock: b.Lock != nil,
 		PublicBy: b.PublicBy(), Replica: Replica(b.Replica), Import: b.UnfinishedImport(), LikeMinIO: b.LikeMinIO,
+		Expected: b.Expected(),
 	}
+	out.Expected.Overdue = out.Expected.IsOverdueAt(s.Now())
 	for key, right := range b.Grants {
 		out.Rights[key] = rightTexts[right]
 	}
@@ -136,16 +159,24 @@ func bucketOf(b metadata.Bucket) Bucket {
 	return out
 }
 
-func (s admin) listBuckets(ctx context.Context) (BucketList, error) {
+func (s server) listBuckets(ctx context.Context) (BucketList, error) {
 	list := BucketList{Buckets: []Bucket{}}
+	all, err := s.allBuckets(ctx)
+	for _, b := range all {
+		list.Buckets = append(list.Buckets, s.bucketOf(b))
+	}
+	return list, err
+}
+
+func (s admin) allBuckets(ctx context.Context) (all []metadata.Bucket, _ error) {
 	for page := (metadata.Page{Limit: metadata.MaxPage}); ; {
 		a, err := s.ask(ctx, metadata.Query{ListBuckets: &page})
 		for _, b := range a.Buckets {
-			list.Buckets = append(list.Buckets, bucketOf(b))
+			all = append(all, b)
 			page.After = b.Name
 		}
 		if err != nil || !a.More {
-			return list, err
+			return all, err
 		}
 	}
 }
@@ -160,7 +191,7 @@ func (s admin) bucket(ctx context.Context, name string) (metadata.Bucket, error)
 
 // changeBucket adds, changes or removes a bucket. It sends only the commands that are still needed, so
 // a repeated addition or change does nothing.
-func (s admin) changeBucket(ctx context.Context, c BucketChange) (out ChangedBucket, err error) {
+func (s server) changeBucket(ctx context.Context, c BucketChange) (out ChangedBucket, err error) {
 	if c.Action != Add && c.Action != Set && c.Action != Remove {
 		return out, unknownAction(c.Action)
 	}
@@ -170,7 +201,8 @@ func (s admin) changeBucket(ctx context.Context, c BucketChange) (out ChangedBuc
 		return out, err
 	}
 	if c.Action == Remove {
-		return ChangedBucket{Bucket: bucketOf(old), Changed: true}, s.do(ctx, metadata.Command{Bucket: metadata.BucketRef{Name: c.Name, ID: old.ID}, DeleteBucket: &struct{}{}})
+		remove := metadata.Command{Bucket: metadata.BucketRef{Name: c.Name, ID: old.ID}, DeleteBucket: &struct{}{}}
+		return ChangedBucket{Bucket: s.bucketOf(old), Changed: true}, s.do(ctx, remove)
 	}
 	commands, err := planBucket(c, old, isNew)
 	if err != nil {
@@ -188,7 +220,7 @@ func (s admin) changeBucket(ctx context.Context, c BucketChange) (out ChangedBuc
 		}
 	}
 	next, err := s.bucket(ctx, c.Name)
-	return ChangedBucket{Bucket: bucketOf(next), Changed: len(commands) > 0}, err
+	return ChangedBucket{Bucket: s.bucketOf(next), Changed: len(commands) > 0}, err
 }
 
 // CheckMarking returns an error if the mark "like MinIO" would put an object out of reach, or end a denial.
@@ -201,7 +233,7 @@ func CheckMarking(ctx context.Context, store metadata.Store, bucket string) erro
 }
 
 // planBucket returns the commands that make the bucket old as c asks for, or none if it is so already. A new bucket
-// gets its quota, versioning and CORS rules by a second command. The action Add refuses to change an existing bucket.
+// gets its quota and most other settings by a second command. The action Add refuses to change an existing bucket.
 func planBucket(c BucketChange, old metadata.Bucket, isNew bool) (commands []metadata.Command, err error) {
 	next, err := c.apply(old)
 	if err != nil {
@@ -211,6 +243,7 @@ func planBucket(c BucketChange, old metadata.Bucket, isNew bool) (commands []met
 	if !s3rules.EqualCORS(old.CORS, next.CORS) {
 		update.CORS = &next.CORS
 	}
+	update.Expect = changed(old.Expect, next.Expect)
 	if isNew {
 		commands = append(commands, metadata.Command{CreateBucket: &metadata.CreateBucket{Owner: next.Owner, ACL: next.ACL, LikeMinIO: next.LikeMinIO}})
 	} else {
@@ -220,6 +253,7 @@ func planBucket(c BucketChange, old metadata.Bucket, isNew bool) (commands []met
 	// Add may still set a first quota, since an earlier attempt may have ended right after creating the bucket.
 	replacesQuota := update.Quota != nil && old.Quota != metadata.Quota{}
 	replacesOthers := update.Versioning != nil && old.Versioning != metadata.Unversioned || update.CORS != nil && len(old.CORS) > 0
+	replacesOthers = replacesOthers || update.Expect != nil && old.Expect.Every != 0
 	if c.Action == Add && (update.Owner != nil || update.ACL != nil || update.LikeMinIO != nil || replacesQuota || replacesOthers) {
 		return nil, s3error.New(s3error.BucketAlreadyExists, "bucket %s exists, with other settings; weedd s3 bucket set changes it", c.Name)
 	}

@@ -171,13 +171,15 @@ func (s admin) listKeys(ctx context.Context) (KeyList, error) {
 		list.Keys = append(list.Keys, key)
 		byName[k.Name] = key.Rights // the same map as in list, which is filled below
 	}
-	buckets, err := s.listBuckets(ctx)
-	for _, b := range buckets.Buckets {
-		b.Rights[b.Owner] = Own
-		for key, right := range b.Rights {
+	buckets, err := s.allBuckets(ctx)
+	for _, b := range buckets {
+		for key, right := range b.Grants {
 			if granted := byName[key]; granted != nil {
-				granted[b.Name] = right
+				granted[b.Name] = rightTexts[right]
 			}
+		}
+		if granted := byName[b.Owner]; granted != nil {
+			granted[b.Name] = Own
 		}
 	}
 	return list, err

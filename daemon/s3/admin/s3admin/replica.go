@@ -31,7 +31,7 @@ type ReplicaChange struct {
 	Lock   bool   `json:"lock,omitempty"` // for Accept: turn object lock on
 }
 
-func (s admin) changeReplica(ctx context.Context, c ReplicaChange) (out ChangedBucket, err error) {
+func (s server) changeReplica(ctx context.Context, c ReplicaChange) (out ChangedBucket, err error) {
 	old, err := s.bucket(ctx, c.Bucket)
 	if err != nil {
 		return out, err
@@ -46,13 +46,13 @@ func (s admin) changeReplica(ctx context.Context, c ReplicaChange) (out ChangedB
 		err = fmt.Errorf("%w: action %q is neither accept nor promote", volume.ErrBadRequest, c.Action)
 	}
 	if update == nil || err != nil {
-		return ChangedBucket{Bucket: bucketOf(old)}, err
+		return ChangedBucket{Bucket: s.bucketOf(old)}, err
 	}
 	if err := s.do(ctx, metadata.Command{Bucket: metadata.BucketRef{Name: old.Name, ID: old.ID}, UpdateBucket: update}); err != nil {
 		return out, err
 	}
 	next, err := s.bucket(ctx, c.Bucket)
-	return ChangedBucket{Bucket: bucketOf(next), Changed: true}, err
+	return ChangedBucket{Bucket: s.bucketOf(next), Changed: true}, err
 }
 
 // planAccept returns the change that makes b the replica of whichever store first signs with the key.

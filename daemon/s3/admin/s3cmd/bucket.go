@@ -41,7 +41,8 @@ then owns them. "weedd s3 key set" gives other keys access to a bucket.`,
 			Long: `List all buckets, with their usage, their quotas and the keys that may use them.
 SIZE includes old versions, and the parts of unfinished multipart uploads. MARKERS counts
 delete markers. PUBLIC says whether the bucket's policy or its ACL allows anonymous
-access. A single object may also be public through its own ACL.` + adminHelp,
+access. A single object may also be public through its own ACL. A second table has the
+buckets that expect uploads.` + adminHelp,
 			Example: `  weedd s3 bucket list
   weedd s3 bucket list --json`,
 		}),
@@ -49,7 +50,7 @@ access. A single object may also be public through its own ACL.` + adminHelp,
 			Use:   "add BUCKET",
 			Short: "Create a bucket",
 			Long: `Create a bucket. The command also succeeds if the bucket already exists with the same
-settings. --owner names the key that gets full access to it.` + quotaHelp + adminHelp,
+settings. --owner names the key that gets full access to it.` + quotaHelp + expectHelp + adminHelp,
 			Example: `  weedd s3 bucket add photos --owner app
   weedd s3 bucket add logs --owner app --quota-bytes 50GiB`,
 		}),
@@ -58,13 +59,14 @@ settings. --owner names the key that gets full access to it.` + quotaHelp + admi
 			Short: "Change the owner, the quota or other settings of a bucket",
 			Long: `Change a bucket. As in Amazon S3, the ACL public-read on a bucket only lets anybody list
 it. It does not make the objects readable: for that, they need public-read themselves, or
-the bucket needs a policy.` + quotaHelp + likeMinIOHelp + adminHelp,
+the bucket needs a policy.` + quotaHelp + expectHelp + likeMinIOHelp + adminHelp,
 			Example: `  weedd s3 bucket set photos --owner backup
   weedd s3 bucket set photos --acl private
   weedd s3 bucket set photos --quota-bytes 2TiB --quota-objects 1000000
   weedd s3 bucket set photos --quota-bytes 0
   weedd s3 bucket set photos --versioning
   weedd s3 bucket set photos --like-minio
+  weedd s3 bucket set db --expect-every 24h --expect-prefix snapshots/
   echo '[{"origins": ["https://app.example.org"], "methods": ["GET", "PUT"]}]' | weedd s3 bucket set photos --cors /dev/stdin`,
 		}),
 		changingBucket(s3admin.Remove, &cobra.Command{
@@ -89,6 +91,7 @@ func bucketTable(list s3admin.BucketList) string {
 			describeQuota(k), describeVersioning(k), k.Uploads, describePublic(k), describeACL(k), command.OrDash(k.Owner), describeRights(k.Rights))
 	}
 	table.Flush()
+	writeExpected(&b, list.Buckets)
 	for _, k := range list.Buckets {
 		if k.Import.Source != "" {
 			fmt.Fprintf(&b, "\nbucket %s is being imported, and is read-only: %s\n", k.Name, k.Import.Advice())
@@ -139,7 +142,7 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	var o common
 	var owner, acl, corsFile string
 	var versioning, likeMinIO, yes bool
-	quotaBytes := "0"
+	quotaBytes, expectEvery, expectPrefix := "0", "0", ""
 	var quotaObjects int64
 	o.addFlags(cmd)
 	if action != s3admin.Remove {
@@ -150,6 +153,9 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		cmd.Flags().BoolVar(&versioning, "versioning", false, "keep old versions; --versioning=false suspends that")
 		cmd.Flags().StringVar(&corsFile, "cors", "", "`file` with a JSON list of CORS rules, each with origins and methods; [] for none")
 		cmd.Flags().BoolVar(&likeMinIO, "like-minio", false, "give the bucket MinIO's habits; --like-minio=false ends them")
+		cmd.Flags().StringVar(&expectEvery, "expect-every", expectEvery,
+			"warn unless an upload comes once in this `time`, as in 24h or 7d; 0 for no warning")
+		cmd.Flags().StringVar(&expectPrefix, "expect-prefix", "", "count only uploads whose keys have this `prefix`")
 	}
 	if action == s3admin.Set {
 		cmd.Flags().BoolVar(&yes, "yes", false, "do not ask if --like-minio makes objects private or public")
@@ -159,10 +165,16 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		if err != nil {
 			return command.UsageError("--quota-bytes: %q %w", quotaBytes, err)
 		}
+		seconds, err := parseExpectEvery(expectEvery)
+		if err != nil {
+			return err
+		}
 		change := s3admin.BucketChange{
 			Action: action, Name: args[0], Owner: ifGiven(cmd, "owner", owner), ACL: ifGiven(cmd, "acl", acl),
 			QuotaBytes: ifGiven(cmd, "quota-bytes", int64(size)), QuotaObjects: ifGiven(cmd, "quota-objects", quotaObjects),
 			Versioning: ifGiven(cmd, "versioning", versioning), LikeMinIO: ifGiven(cmd, "like-minio", likeMinIO),
+			ExpectEverySeconds: ifGiven(cmd, "expect-every", seconds),
+			ExpectPrefix:       ifGiven(cmd, "expect-prefix", expectPrefix),
 		}
 		if corsFile != "" {
 			if change.CORS, err = readCORS(corsFile); err != nil {
@@ -170,7 +182,8 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 			}
 		}
 		if reflect.DeepEqual(change, s3admin.BucketChange{Action: s3admin.Set, Name: args[0]}) {
-			return command.UsageError("nothing to change; give --owner, --acl, --quota-bytes, --quota-objects, --versioning, --cors or --like-minio")
+			return command.UsageError("nothing to change; give --owner, --acl, --quota-bytes, --quota-objects, " +
+				"--versioning, --cors, --expect-every or --like-minio")
 		}
 		if action == s3admin.Set && change.LikeMinIO != nil {
 			if err := o.confirmMark(cmd, change.Name, likeMinIO, yes); err != nil {
@@ -184,6 +197,9 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		text := outcome("bucket", done.Bucket.Name, action, done.Changed)
 		if change.QuotaBytes != nil || change.QuotaObjects != nil {
 			text += fmt.Sprintf("quota: %s\n", describeQuota(done.Bucket))
+		}
+		if change.ExpectEverySeconds != nil || change.ExpectPrefix != nil {
+			text += describeExpected(done.Bucket.Expected)
 		}
 		setsOwner := action == s3admin.Add || change.Owner != nil
 		if setsOwner && done.Bucket.Owner == "" && len(done.Bucket.Rights) == 0 {

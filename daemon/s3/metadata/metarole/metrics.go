@@ -55,6 +55,7 @@ func (e exporter) Collect(out chan<- prometheus.Metric) {
 		gauge("s3_buckets_near_quota", "Buckets that use 90% of their quota or more.", c.Usage.NearQuota)
 		gauge("s3_access_keys_expiring", "Access keys that are in use, and expire within a week.", c.Expiring.Count)
 		collectUsage(out, c.Usage)
+		collectExpected(out, c.Usage.Expected)
 		collectTargets(out, v.Targets)
 		if c.Lost != nil && (c.Lost.Known || c.Lost.Blobs > 0) {
 			gauge("s3_lost_blobs", "Blobs that objects lack, without those whose loss was accepted.", c.Lost.Blobs)

@@ -85,7 +85,7 @@ func readContents(db *metadb.DB, buckets *surveyor, o Options) (_ *cluster.S3Con
 	}
 	c := contentsOf(*answer.Summary, o.Clock.Now(), o.Config.S3.GarbageAfter)
 	c.GarbageHeld = isAllGarbageHeld(rows, answer.Summary)
-	c.Usage = buckets.usage(rows, answer.Summary.Index)
+	c.Usage = judgeExpected(buckets.usage(rows, answer.Summary.Index), o.Clock.Now())
 	if endings, _ := metadata.Endings(rows, o.Clock.Now()); len(endings) > 0 {
 		c.Expiring = cluster.S3Expiring{Count: int64(len(endings)), Key: endings[0].Key, At: endings[0].Expires}
 	}

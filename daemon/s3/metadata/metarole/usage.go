@@ -47,10 +47,14 @@ func (s *surveyor) usage(rows metadata.Reader, index uint64) cluster.S3Usage {
 	defer s.running.Store(false)
 	var all []cluster.S3BucketUsage
 	var imports []cluster.S3Import
+	var expected []cluster.S3Expected
 	err := metadata.EachBucket(rows, func(b *metadata.Bucket) {
 		all = append(all, usageOf(b))
 		if b.Import.IsOpen() {
 			imports = append(imports, b.UnfinishedImport())
+		}
+		if e := b.Expected(); !e.Due.IsZero() {
+			expected = append(expected, e)
 		}
 	})
 	if err != nil {
@@ -60,6 +64,8 @@ func (s *surveyor) usage(rows metadata.Reader, index uint64) cluster.S3Usage {
 	if len(imports) > 0 {
 		next.usage.Importing, next.usage.FirstImport = int64(len(imports)), imports[0]
 	}
+	slices.SortStableFunc(expected, byDue)
+	next.usage.Expected = expected // all of them, for judgeExpected
 	s.last.Store(next)
 	return next.usage
 }
