@@ -85,7 +85,8 @@ class Module(unittest.TestCase):
 
     LISTS = {"key": {"keys": [{"name": "app", "create_buckets": False, "request_limit": 10, "policies": ["keep"], "groups": ["staff"]}]}, "bucket": {"buckets": [
         {"name": "photos", "owner": "app", "acl": "private", "quota_bytes": 1536, "quota_objects": 0, "versioning": "enabled"},
-        {"name": "logs", "acl": "private", "rights": {"app": "read"}}]},
+        {"name": "logs", "acl": "private", "rights": {"app": "read"},
+         "expected": {"every_seconds": 86400, "prefix": "a/"}}]},
         "policy": {"policies": [{"name": "all"}]}, "group": {"groups": [{"name": "staff", "attached": ["all"]}]}}
     APP = {"name": "app", "read": ["logs"]}
     CREDENTIALS = "--access-key=app --secret-file=/dev/stdin"
@@ -136,6 +137,12 @@ class Module(unittest.TestCase):
             (["bucket add new --versioning=true --cors=/dev/stdin"], [], [{"name": "new", "versioning": True, "cors": [CORS]}]),
             (["key add new --access-key=new --secret-file=/dev/stdin --create-buckets=false --admin=true", "key policy put new all -"],
              [{"name": "new", "admin": True, "policies": {"all": ALLOW}}]),
+            ([], [], [{"name": "logs", "expect_every": "1d", "expect_prefix": "a/"}]),
+            ([], [], [{"name": "photos", "expect_every": 0}]),
+            (["bucket set logs --expect-every=0s"], [], [{"name": "logs", "expect_every": "0", "expect_prefix": "b/"}]),
+            (["bucket set logs --expect-prefix="], [], [{"name": "logs", "expect_every": "24h", "expect_prefix": ""}]),
+            (["bucket add new --expect-every=5400s --expect-prefix=a/"],
+             [], [{"name": "new", "expect_every": "90m", "expect_prefix": "a/"}]),
             (["bucket set logs --acl=public-read"], [], [{"name": "logs", "acl": "public-read"}]),
             (["key add new --access-key=NEW --secret-file=/dev/stdin --create-buckets=false", "bucket add new --owner=app", "key set new --read=new"],
              [{"name": "new", "access_key": "NEW", "read": ["new"]}], [{"name": "new", "owner": "app"}]),

@@ -99,6 +99,11 @@ func (s S3) readDocument() (doc declaration.Document, err error) {
 			}
 		}
 	}
+	for i, b := range doc.Buckets {
+		if doc.Buckets[i].Every, err = ParseDuration(cmp.Or(b.ExpectEvery, "0")); err != nil {
+			return doc, fmt.Errorf("bucket %.80q: expect_every: %.80q %w", b.Name, b.ExpectEvery, err)
+		}
+	}
 	for i, p := range doc.Policies {
 		if doc.Policies[i].Document, err = s.readPolicy(p.Document); err != nil {
 			return doc, fmt.Errorf("policy %.80q: document is neither JSON nor a file: %w", p.Name, err)
@@ -143,5 +148,6 @@ var fieldsOfTable = map[string]string{
 	"keys":     "a key has name, access_key, secret_file, admin, create_buckets, request_limit, read, write, own, policies, attach and groups",
 	"policies": "a policy has name and document",
 	"groups":   "a group has name and attach; each member names it in groups",
-	"buckets":  "a bucket has name, anonymous, versioning and cors; a CORS rule has id, origins, methods, headers, expose_headers and max_age_seconds",
+	"buckets": "a bucket has name, anonymous, versioning, cors, expect_every and expect_prefix; " +
+		"a CORS rule has id, origins, methods, headers, expose_headers and max_age_seconds",
 }

@@ -46,6 +46,7 @@ author: weedd maintainers
 """
 
 RIGHTS = ("read", "write", "own")  # each includes those before it
+SECONDS = {"m": 60, "h": 3600, "d": 86400}
 REFUSED = 1  # weedd's exit code
 GUARD = "ansible-is-changing-this-key"  # the name of a policy; see Store.guard
 
@@ -66,6 +67,30 @@ def parse_size(text):
 def with_bytes(bucket):
     size = bucket.get("quota_bytes")
     return bucket if size is None else {**bucket, "quota_bytes": parse_size(size)}
+
+
+def with_seconds(bucket):
+    """Turns expect_every into seconds."""
+    text = bucket.get("expect_every")
+    if text is None:
+        return bucket
+    match = re.fullmatch(r"0|(\d+)([mhd])", str(text))
+    if not match:
+        raise Failure('expect_every: "%s" is not a time; write a number and m, h or d, as in 24h, or 0' % text)
+    number, unit = match.groups()
+    return {**bucket, "expect_every": int(number) * SECONDS[unit] if unit else 0}
+
+
+def expect_flags(bucket, old):
+    """Returns the flags for the uploads that a bucket expects, unless it has them or declares nothing of them."""
+    has = (old or {}).get("expected", {})
+    seconds, prefix = bucket.get("expect_every"), bucket.get("expect_prefix")
+    flags = []
+    if seconds not in (None, has.get("every_seconds", 0)):
+        flags.append("--expect-every=%ds" % seconds)
+    if seconds != 0 and prefix not in (None, has.get("prefix", "")):
+        flags.append("--expect-prefix=" + prefix)
+    return flags
 
 
 def changed_flags(declared, old, settings):
@@ -198,6 +223,7 @@ class Store:
 
     def put_bucket(self, bucket, old):
         flags = changed_flags(bucket, old, ["owner", "acl", "quota_bytes", "quota_objects"])
+        flags += expect_flags(bucket, old)
         if bucket.get("versioning") not in (None, (old or {}).get("versioning") == "enabled"):
             flags.append("--versioning=" + json.dumps(bucket["versioning"]))
         cors = [without_empty(rule) for rule in bucket.get("cors") or []]
@@ -243,7 +269,8 @@ class Store:
     def declare(self, keys, secrets, buckets, named_policies=(), groups=()):
         """Buckets need their owners, and rights need their buckets. Absent keys go first, so that their access keys are free.
         Absent groups and policies go last, when no declared key has them."""
-        keys, buckets = [with_parsed_policies(key) for key in keys], [with_bytes(bucket) for bucket in buckets]
+        keys = [with_parsed_policies(key) for key in keys]
+        buckets = [with_seconds(with_bytes(bucket)) for bucket in buckets]
         old_keys, old_buckets = self.list("key"), self.list("bucket")
         present = [key for key in keys if key.get("state") != "absent"]
         for key in present:
@@ -281,6 +308,7 @@ def main():
         secrets=dict(names, required=True, no_log=True),
         buckets=dict(type="list", elements="dict", required=True, options=dict(
             name=dict(required=True), owner={}, acl={}, quota_bytes={}, quota_objects=dict(type="int"), versioning=dict(type="bool"),
+            expect_every={}, expect_prefix={},
             cors=dict(type="list", elements="dict", options=dict(
                 id={}, origins=names, methods=names, headers=names, expose_headers=names, max_age_seconds=dict(type="int"))))),
     ))

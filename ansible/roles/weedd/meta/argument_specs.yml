@@ -190,6 +190,14 @@ argument_specs:
           versioning:
             description: Whether it keeps old versions. With false that is suspended. Without this it stays as it is.
             type: bool
+          expect_every:
+            description:
+              - The status warns if no upload comes within this time and a quarter more, as in 24h or 7d.
+              - 0 expects none. Without this it stays as it is.
+            type: raw
+          expect_prefix:
+            description: Only uploads of keys with this prefix count. Without this it stays as it is.
+            type: str
           cors:
             description:
               - Its CORS rules. Without this they stay as they are.

@@ -170,6 +170,7 @@ func (a *Applier) apply(ctx context.Context) (err error) {
 
 func (a *Applier) declareBucket(ctx context.Context, b Bucket, accessKey string) error {
 	c := metadata.DeclareBucket{Name: b.Name, Policy: b.policy(), AccessKey: accessKey, Versioning: b.Versioning, CORS: b.corsRules(), LikeMinIO: b.isLikeMinIO(a.opts.LikeMinIO)}
+	c.Expect = b.expectation()
 	result, err := a.opts.Metadata.Do(ctx, metadata.Command{Caller: admin, DeclareBucket: &c})
 	if result.Declared != "" {
 		a.opts.Note(ctx, metadata.Report{Operation: "CreateBucket", Bucket: b.Name, Event: fmt.Sprintf("Bucket %q was created with the anonymous access %s", b.Name, b.Anonymous)})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/metadata"
@@ -40,6 +41,14 @@ type Bucket struct {
 	Versioning bool       `toml:"versioning"`
 	CORS       []CORSRule `toml:"cors"`
 	LikeMinIO  *bool      `toml:"like_minio"` // nil if it is left out
+
+	ExpectEvery  string        `toml:"expect_every"`
+	ExpectPrefix string        `toml:"expect_prefix"`
+	Every        time.Duration `toml:"-"` // from ExpectEvery
+}
+
+func (b Bucket) expectation() metadata.Expectation {
+	return metadata.Expectation{Every: b.Every, Prefix: b.ExpectPrefix}
 }
 
 func (b Bucket) isLikeMinIO(byDefault bool) bool {

@@ -2,8 +2,10 @@ package declaration
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
+	"weedd/cluster"
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3error"
@@ -96,6 +98,11 @@ func (a *Applier) reportBucket(ctx context.Context, b Bucket) {
 			"bucket", b.Name, "declared", b.Anonymous)
 	case b.Versioning && stored.Versioning != metadata.VersioningEnabled, len(b.CORS) > 0 && !s3rules.EqualCORS(stored.CORS, b.corsRules()):
 		log.Warn("a bucket lacks its declared versioning or CORS rules, and stays so; change the declaration, or the bucket with weedd s3 bucket set", "bucket", b.Name)
+	case b.Every != 0 && stored.Expect != b.expectation():
+		command := fmt.Sprintf("weedd s3 bucket set %s --expect-every %s --expect-prefix %s",
+			b.Name, cluster.Period(b.expectation().Seconds()), volume.ShellQuote(b.ExpectPrefix))
+		log.Warn("a bucket does not expect uploads as declared, and stays so; change the declaration, or the bucket",
+			"bucket", b.Name, "command", command)
 	case b.isLikeMinIO(false) && !stored.LikeMinIO: // s3.like_minio says nothing of a bucket that exists
 		log.Warn("a bucket is declared with like_minio = true, but lacks that mark, and stays so; remove that line, or mark the bucket",
 			"bucket", b.Name, "command", "weedd s3 bucket set "+b.Name+" --like-minio")

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/metadata"
@@ -45,6 +46,34 @@ func TestTheSettingLikeMinIOConcernsOnlyNewBuckets(t *testing.T) {
 		}
 		if strings.Contains(log, "WARN") != c.isWarned || strings.Contains(log, "weedd s3 bucket set photos --like-minio") != c.isWarned {
 			t.Errorf("%s: the log has %s", name, log)
+		}
+	}
+}
+
+func TestADeclaredExpectationIsSetOnANewBucketAndAdvisedForAnOldOne(t *testing.T) {
+	t.Parallel()
+	declared := Bucket{Name: "db1", Anonymous: "none", Every: 7 * 24 * time.Hour, ExpectPrefix: "it's $new/"}
+	for _, exists := range []bool{false, true} {
+		store, ref := metatest.New(), metadata.BucketRef{Name: declared.Name}
+		if exists {
+			create := metadata.Command{Caller: admin, Bucket: ref, CreateBucket: &metadata.CreateBucket{}}
+			if _, err := store.Do(t.Context(), create); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var log strings.Builder
+		NewApplier(Options{
+			Declaration: Declaration{Buckets: []Bucket{declared}}, Metadata: store,
+			Note: func(context.Context, metadata.Report) {}, Log: slog.New(slog.NewTextHandler(&log, nil)),
+		}).Run(t.Context())
+		get := metadata.Query{Caller: admin, Bucket: ref, GetBucket: new(policy.GetBucketPolicy)}
+		answer, err := store.Ask(t.Context(), get)
+		if err != nil || (answer.Bucket.Expect == declared.expectation()) == exists {
+			t.Errorf("exists %t: %+v, %v", exists, answer.Bucket, err)
+		}
+		const advice = `weedd s3 bucket set db1 --expect-every 7d --expect-prefix 'it'\\''s $new/'`
+		if strings.Contains(log.String(), advice) != exists {
+			t.Errorf("exists %t: the log has %s", exists, &log)
 		}
 	}
 }

@@ -119,7 +119,7 @@ func (d *Declaration) checkBucket(b Bucket) error {
 		return fmt.Errorf("anonymous is %.80q; write what everybody may do: none, download, upload or public", b.Anonymous)
 	}
 	_, err := CheckCORS(b.CORS)
-	return cmp.Or(metadata.CheckBucketName(b.Name), err)
+	return cmp.Or(metadata.CheckBucketName(b.Name), err, b.expectation().Check())
 }
 
 func (d *Declaration) checkKey(k Key) error {
