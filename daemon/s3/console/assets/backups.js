@@ -2,6 +2,7 @@
 /** @import { Json } from './documents.js' */
 import { adminView, askForToken, may, readCluster } from './admin.js';
 import { button, el, iconButton, showWhenReady } from './dom.js';
+import { expectedRows } from './expected.js';
 import { duration, number, time, visible } from './format.js';
 import { figure, group, settingRow, soft, warning } from './inputs.js';
 import { targetTroubles } from './notifications.js';
@@ -17,7 +18,8 @@ export function backupsView() {
     return {
       action: el('div', { class: 'actions' }, iconButton('refresh', 'Refresh', reload), may.operate && button('Add target', () => addTarget(buckets, reload), { class: 'primary' })),
       content: [
-        group('Backup of the cluster'), showWhenReady(el('div', {}), backupRow()), group('Targets'),
+        group('Backup of the cluster'), showWhenReady(el('div', {}), backupRow()),
+        group('Buckets that expect uploads'), expectedRows(buckets, reload), group('Targets'),
         !may.operate && el('p', { class: 'note' }, 'Adding, pausing and comparing a target needs the admin token, since an admin key must not make the masters connect elsewhere. ', useToken),
         targets.length ? targets.map((/** @type {Json} */ target) => targetRow(target, reload))
           : settingRow('No targets', 'A mirror or replica keeps a copy of a bucket at another site. A webhook gets its events.'),

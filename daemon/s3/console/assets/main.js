@@ -3,7 +3,8 @@
 //   the client of S3   s3.js, relay.js, credentials.js, session.js, signer.js, sha256.js, xml.js, upload.js
 //   views              signin.js, buckets.js, folder.js with listing.js, entries.js and selection.js, object.js with preview.js and versions.js
 //   a bucket's view    settings.js with general.js, access.js, policy.js, lifecycle.js, cors.js, notifications.js, rules.js, documents.js, inputs.js
-//   views for admins   admin.js, adminkey.js, person.js, cluster.js, keys.js, key.js with keypolicies.js, shared.js, quotas.js, backups.js
+//   views for admins   admin.js, adminkey.js, person.js, cluster.js, keys.js, key.js with keypolicies.js, shared.js,
+//                      quotas.js, backups.js with expected.js
 //   dialogs            archive.js, bucketsettings.js, delete.js, rename.js, rewind.js, share.js, tags.js, targets.js, unfinished.js
 //   parts              dom.js, dialog.js, files.js, format.js, mediatype.js, pagedtable.js, route.js, slots.js, tally.js, uploads.js, usage.js
 //

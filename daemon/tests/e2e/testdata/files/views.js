@@ -219,7 +219,17 @@ const steps = {
     await tab.button('Refresh').click();
     await rowShows('offsite', /Backlog1Oldest change\d+ seconds?Last compared2.*Paused by an operator/);
     await rowShows('Last good backup', /Age\d+ seconds?Begun2.*proof of all data2/);
+    await tab.button('Expect uploads…').click();
+    await tab.input(/^Bucket/).selectOption('home');
+    await tab.input(/^Prefix/).fill('<b>/');
+    await audit('expect');
+    await tab.confirm('Save');
+    await rowShows('home', /below <b>\/ once in 1 day.*none yetDue by2/);
     await audit('backups', phone);
+    await tab.button('Edit what home expects').click();
+    await tab.input('Once in').fill('0');
+    await tab.confirm('Save');
+    await rowShows('None', 'gets no upload in time');
     await tab.button('Resume offsite').click();
     await tab.confirm('Resume');
     await tab.until(() => s3('GET', '/copy/bob/later.txt').then(({ text }) => text, () => ''), 'later');
