@@ -69,6 +69,7 @@ type Node struct {
 	Holding    bool   // its host has that address now
 	VRRPPeers  string // the masters that its weedd-floating knows, with spaces between; "" unless that runs
 	OnDisk     bool   // it is one of the nodes of a host with the key disks
+	Expiring   bool   // one of its certificates expires soon, or has expired
 	Alive      bool   // set by the receiver: gossip does not suspect the node of being dead
 }
 

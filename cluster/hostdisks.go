@@ -119,6 +119,13 @@ func (d HostDisk) VolumesDir() string { return d.Path + "/weedd-node/volumes" }
 // Fault describes a faulty disk.
 func (d HostDisk) Fault() string { return fmt.Sprintf("disk %s is %s: %s", d.Path, d.State, d.Why) }
 
+// FaultProblem reports a faulty disk while no master leads.
+func (d HostDisk) FaultProblem() ViewProblem {
+	return ViewProblem{
+		Type: ProblemDiskOutOfUse, About: d.Path, Severity: SeverityError, What: d.Fault(), First: d.HowToBringBack(),
+	}
+}
+
 // HowToBringBack says what may make a faulty disk work again. weedd then uses it by itself.
 func (d HostDisk) HowToBringBack() string {
 	if d.GivenUp {
@@ -250,7 +257,7 @@ func (h *HostDisks) listMasters() string {
 // FaultProblems reports the faulty disks while no leader can say whether the others have all their data.
 func (h *HostDisks) FaultProblems() (problems []ViewProblem) {
 	for _, d := range h.Faulty() {
-		problems = append(problems, ViewProblem{Severity: SeverityError, What: d.Fault(), First: d.HowToBringBack()})
+		problems = append(problems, d.FaultProblem())
 	}
 	return problems
 }

@@ -48,6 +48,8 @@ type View struct {
 	HostsSurvive string `json:"hosts_survive,omitempty"`
 	// Disks is nil unless a host with the key disks is up. Such a host joins no cluster, so there is at most one.
 	Disks *HostDisks `json:"host_disks,omitempty"`
+	// UnknownSeconds says for how long Health has begun with NotKnownYet under this leader.
+	UnknownSeconds int64 `json:"unknown_seconds,omitempty"`
 	// Summary is nil if Volumes and Foreign are complete. Otherwise they have what a ViewQuery
 	// has selected.
 	Summary *ViewSummary `json:"summary,omitempty"`

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"weedd/volume"
 )
@@ -11,7 +12,8 @@ import (
 // ViewProblem is something that an operator should know. An error means that copies, space
 // or service are lost now. A warning may lead to that. Info is harmless.
 type ViewProblem struct {
-	Type     string `json:"type,omitempty"`    // the same for all problems with one cause, such as "node-down"; "" unless the leader found it
+	Type     string `json:"type,omitempty"`    // the same for all problems with one cause, such as "node-down"; "" if a command found it
+	About    string `json:"about,omitempty"`   // the node, disk, bucket or target that has it; "" for the store, or any number of volumes
 	Severity string `json:"severity"`          // SeverityError, SeverityWarn or SeverityInfo
 	What     string `json:"what"`              // a sentence, such as "volume 7: 1 of 2 copies available (10.0.0.2:8080 is away)"
 	First    string `json:"first,omitempty"`   // what a person must do, before Command if there is one
@@ -21,7 +23,17 @@ type ViewProblem struct {
 	// problem is no error, because errors hold up restarts, and stopping a host risks nothing more.
 	// On an error, View.Health says it before the number of errors.
 	Headline string `json:"headline,omitempty"`
+	// Planned says that the problem is a server which was stopped as planned.
+	Planned bool `json:"planned,omitempty"`
 }
+
+// The types of problems that masters also report while none of them leads.
+const (
+	ProblemNoLeader     = "no-leader"
+	ProblemMasterDown   = "master-down"
+	ProblemNodeDown     = "node-down"
+	ProblemDiskOutOfUse = "disk-out-of-use"
+)
 
 // Then separates the steps of ViewProblem.First. That stays one line, as older commands expect.
 const Then = "; then "
@@ -41,6 +53,17 @@ func (p ViewProblem) Steps() []string {
 		steps[len(steps)-1] += "; then:"
 	}
 	return steps
+}
+
+// Advice returns the lines with what to do, and what to type.
+func (p ViewProblem) Advice() []string {
+	switch {
+	case p.Command == "":
+		return p.Steps()
+	case p.On != "":
+		return append(p.Steps(), "on "+p.On+": "+p.Command)
+	}
+	return append(p.Steps(), p.Command)
 }
 
 // CheckNotRunning is the first step for a node that seems to be down.
@@ -154,6 +177,18 @@ func (v View) Health() string {
 		return "healthy, " + warnings
 	}
 	return "healthy"
+}
+
+// unknownPatience is how long the health may be unknown before those who poll it are alarmed.
+const unknownPatience = 5 * time.Minute
+
+// PassesAsHealthy is the verdict for those who poll: Health begins with "healthy", or has only just become unknown.
+func (v View) PassesAsHealthy() bool {
+	if !strings.HasPrefix(v.Health(), NotKnownYet) {
+		return strings.HasPrefix(v.Health(), "healthy")
+	}
+	hasHeadline := slices.ContainsFunc(v.Problems, func(p ViewProblem) bool { return p.Headline != "" })
+	return !hasHeadline && !v.RefusesUploads() && time.Duration(v.UnknownSeconds)*time.Second < unknownPatience
 }
 
 // RefusesUploads reports whether the leader has found no room for files with the default replication.

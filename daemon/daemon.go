@@ -290,6 +290,9 @@ func (d *Daemon) openRoles() (err error) {
 		methods = append(methods, internalnet.MethodDisks.Handler(func(context.Context, struct{}) (cluster.HostDisks, error) { return d.opts.HostDisks(), nil }))
 		methods = append(methods, d.metricsMethod())
 	}
+	if d.master != nil {
+		methods = append(methods, d.testAlertsMethod())
+	}
 	internalnet.RegisterNode(d.rpc, d.clock, d.history, methods...)
 	d.nodes = &internalnet.Nodes{Self: d.dir.Node(), History: d.history, Members: d.mesh.Members, Conns: d.pool}
 	if d.master != nil {
@@ -398,7 +401,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return d.watch(inner) })
 	g.Go(func() error { d.watchIdleDisks(inner); return nil })
-	g.Go(func() error { d.certs.Run(inner); return nil })
+	g.Go(func() error { d.certs.Run(inner, d.announceExpiry); return nil })
 	g.Go(func() error { d.loneWrites.announce(inner, d.mesh.SetSelf); return nil })
 	g.Go(func() error {
 		defer cancel()
@@ -479,6 +482,11 @@ func (d *Daemon) setClusterID(id string) error {
 	}
 	d.mesh.SetSelf(func(n *cluster.Node) { n.ClusterID = id })
 	return nil
+}
+
+// announceExpiry tells the leader whether a certificate of this node expires soon.
+func (d *Daemon) announceExpiry(expiring bool) {
+	d.mesh.SetSelf(func(n *cluster.Node) { n.Expiring = expiring })
 }
 
 // openTracer configures tracing from the environment. If that fails, the node runs

@@ -12,6 +12,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/masterhttp"
 	"weedd/cluster/masterpeer"
+	"weedd/daemon/alerts/channel"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/network/front"
 	"weedd/daemon/s3/access/audit"
@@ -80,11 +81,12 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	d.closers.push(nodes.Close)
 	s := masterrole.Services{
 		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc, Ping: d.nodes.Ping, AskDisks: d.nodes.AskDisks, IsVacant: d.isVacant, OnLoneWrite: d.loneWrites.add,
-		ViewS3: func() *cluster.ViewS3 { return m.metadata.View().WithoutObjectNames() },
+		ViewS3:   func() *cluster.ViewS3 { return m.metadata.View().WithoutObjectNames() },
+		Channels: channel.Network{Dial: vnet.DialFunc(d.opts.Net)},
 		API: masterhttp.Options{
 			Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
 			Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, DialFiles: d.dialHTTP, Stopping: d.stopping,
-			Bulk: nodes.Node, S3: d.adminRoutes(), Console: d.newConsole(), IsOnDisks: d.isOnDisks,
+			Bulk: nodes.Node, S3: d.adminRoutes(), Console: d.newConsole(), IsOnDisks: d.isOnDisks, TestAlerts: d.handleAlertTest,
 		},
 	}
 	if m.grpc != nil {

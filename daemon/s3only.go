@@ -20,7 +20,7 @@ type gate struct{ open, monitored access.Routes }
 var (
 	masterGate = gate{
 		open: access.Routes{
-			"/healthz", "/readyz", "/cluster/healthz", "/cluster/gossip", "/favicon.ico", "/ui/files", "/ui/files/*",
+			"/healthz", "/readyz", "/cluster/healthz", "/cluster/healthy", "/cluster/gossip", "/favicon.ico", "/ui/files", "/ui/files/*",
 			"/ui/files/s3", "/ui/files/signin", "/ui/files/session", "/ui/files/admin",
 		},
 		monitored: access.Routes{

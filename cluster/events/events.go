@@ -176,6 +176,13 @@ func (l *Log) Observe(about, state string, describe func(was string) cluster.Not
 	l.noteLocked(n)
 }
 
+// State returns the state that any master has last noted for a topic; "" if there is none.
+func (l *Log) State(about string) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.topics[about].State
+}
+
 // Learn adds the notes of another master.
 func (l *Log) Learn(from cluster.Notes) {
 	l.mu.Lock()

@@ -134,6 +134,7 @@ func (l *Log) ObserveExpiry(master, section string, until time.Time) {
 // hasOwnEvent matches problems that have events of their own, or follow from such events.
 var hasOwnEvent = regexp.MustCompile(`^(volume server|disk) .* (is down|is down and drained|is down after a planned stop|was replaced .*|is not ready|has not reported to this leader yet: .*)$` +
 	`|^(volume server|disk) .*: .* (cannot be used|accepts no new files|accepts no writes)` +
+	`|^a certificate of .* expires soon` +
 	`|^(the )?master .* (is down|is down after a planned stop|has not been seen by this leader yet)$` +
 	`|^(volume server|master) .* is down.*; if it is permanently lost, `)
 

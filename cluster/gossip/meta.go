@@ -22,6 +22,7 @@ const (
 	flagReturning
 	flagHolding
 	flagOnDisk
+	flagExpiring
 )
 
 // maxMeta is memberlist's limit; memberlist panics beyond it.
@@ -47,7 +48,8 @@ const longestID = 40
 //	its floating address                                   text; only if it has one
 //	the peers of its weedd-floating                        text; only if it has any, and there is room
 //
-// The flags are 1 for ready, 2 for no foreign volumes, 4 for stopping, 8 for returning, 16 for holding and 32 for a disk's node.
+// The flags are 1 for ready, 2 for no foreign volumes, 4 for stopping, 8 for returning, 16 for holding, 32 for a disk's node
+// and 64 for an expiring certificate.
 // A text is preceded by its length, as a uvarint. Addresses on the host of the gossip address omit
 // the host. A public URL equal to the volume HTTP address is "=".
 func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
@@ -69,6 +71,9 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	}
 	if n.OnDisk {
 		flags |= flagOnDisk
+	}
+	if n.Expiring {
+		flags |= flagExpiring
 	}
 	b := []byte{metaVersion, flags, byte(n.Roles), n.Version}
 	b = binary.AppendUvarint(b, uint64(started))
@@ -194,6 +199,7 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 	}
 	n = cluster.Node{ID: id, Gossip: gossipAddr, Ready: b[1]&flagReady != 0, NoForeign: b[1]&flagNoForeign != 0, Stopping: b[1]&flagStopping != 0, Roles: cluster.Role(b[2]), Version: b[3]}
 	n.Returning, n.Holding, n.OnDisk = b[1]&flagReturning != 0, b[1]&flagHolding != 0, b[1]&flagOnDisk != 0
+	n.Expiring = b[1]&flagExpiring != 0
 	r := reader{b: b[4:]}
 	started = int64(r.number())
 	n.Expect = int(r.number() & 0xffff)

@@ -13,7 +13,7 @@ import (
 
 // Problems of a host with the key disks.
 const (
-	diskOutOfUse    problemType = "disk-out-of-use"
+	diskOutOfUse    problemType = cluster.ProblemDiskOutOfUse
 	diskUnused      problemType = "disk-unused"
 	diskNeeded      problemType = "disk-needed"
 	diskLeaving     problemType = "disk-leaving"
@@ -72,11 +72,11 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 					"unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
 		}
 		if d.RanApart {
-			problems = append(problems, ranApartProblem(d))
+			problems = append(problems, about(d.Path, ranApartProblem(d))...)
 		}
 		guardDataOn(d, others)
 		if p, ok := a.problemOfDisk(d, others); ok {
-			problems = append(problems, p)
+			problems = append(problems, about(d.Path, p)...)
 		}
 	}
 	if v.IsOnlyDisks() && len(v.Disks.Faulty()) > 0 {

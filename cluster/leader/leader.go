@@ -105,6 +105,8 @@ type Options struct {
 	Collections int
 	// Backup fills in that part of View.
 	Backup func() *cluster.ViewBackup
+	// AlertProblems returns the problems of the channels to the owner. It may be nil.
+	AlertProblems func() []cluster.ViewProblem
 	// S3 fills in that part of View, and must not wait.
 	S3 func() *cluster.ViewS3
 	// Disks fills in that part of View, and must not wait.
@@ -132,6 +134,9 @@ type Leader struct {
 func New(opt Options) *Leader {
 	opt.Placement = opt.Placement.WithDefaults()
 	opt.Warmup = cmp.Or(opt.Warmup, 1500*time.Millisecond)
+	if opt.AlertProblems == nil {
+		opt.AlertProblems = func() []cluster.ViewProblem { return nil }
+	}
 	return &Leader{opt: opt}
 }
 

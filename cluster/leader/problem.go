@@ -16,13 +16,13 @@ type problemType string
 
 // Problems of nodes and their disks.
 const (
-	nodeDown        problemType = "node-down"
+	nodeDown        problemType = cluster.ProblemNodeDown
 	nodeDrained     problemType = "node-drained"
 	nodeReplaced    problemType = "node-replaced"
 	nodeUnheard     problemType = "node-unheard"
 	nodeNotReady    problemType = "node-not-ready"
 	nameShared      problemType = "name-shared"
-	masterDown      problemType = "master-down"
+	masterDown      problemType = cluster.ProblemMasterDown
 	masterUnseen    problemType = "master-unseen"
 	masterOld       problemType = "master-old"
 	upgradeAwaited  problemType = "upgrade-awaited"
@@ -102,6 +102,14 @@ func withoutProblems(problems []cluster.ViewProblem, types ...problemType) []clu
 func withHeadline(p cluster.ViewProblem, headline string) cluster.ViewProblem {
 	p.Headline = headline
 	return p
+}
+
+// about names the node, disk or target that has the problems, so that the owner is told of each separately.
+func about(name string, problems ...cluster.ViewProblem) []cluster.ViewProblem {
+	for i := range problems {
+		problems[i].About = name
+	}
+	return problems
 }
 
 // withFirstStep adds to a problem what a person must do: before its command if it has one, or else to

@@ -181,6 +181,11 @@ var nodeCases = []problemCase{
 			}
 		}
 	}},
+	{is: "certificate-expires", says: "replace its files", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a", "b")
+		l.gossip("b", func(n *cluster.Node) { n.Expiring = true })
+		return l, func() { l.gossip("b", func(n *cluster.Node) { n.Expiring = false }) }
+	}},
 	{is: "clock-wrong", says: "volume server b:8080", command: "timedatectl", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a", "b")
 		l.reports("b", func(r *volume.Report) { r.Now = time.Now().Add(time.Hour) })

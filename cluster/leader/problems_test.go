@@ -324,8 +324,7 @@ func problemTypes(t *testing.T) (types []string) {
 			switch n := node.(type) {
 			case *ast.ValueSpec:
 				if is, ok := n.Type.(*ast.Ident); ok && is.Name == "problemType" && len(n.Values) > 0 {
-					text, _ := strconv.Unquote(n.Values[0].(*ast.BasicLit).Value)
-					types = append(types, text)
+					types = append(types, valueOfType(t, n.Values[0]))
 				}
 			case *ast.CallExpr:
 				if f, ok := n.Fun.(*ast.Ident); ok && slices.Contains([]string{"infoProblem", "warnProblem", "errorProblem"}, f.Name) {
@@ -340,6 +339,22 @@ func problemTypes(t *testing.T) (types []string) {
 		t.Fatal("no types found")
 	}
 	return types
+}
+
+// valueOfType returns the text of a constant, which is a literal or comes from package cluster.
+func valueOfType(t *testing.T, value ast.Expr) string {
+	if literal, ok := value.(*ast.BasicLit); ok {
+		text, _ := strconv.Unquote(literal.Value)
+		return text
+	}
+	name := value.(*ast.SelectorExpr).Sel.Name
+	text := map[string]string{
+		"ProblemNodeDown": cluster.ProblemNodeDown, "ProblemMasterDown": cluster.ProblemMasterDown, "ProblemDiskOutOfUse": cluster.ProblemDiskOutOfUse,
+	}[name]
+	if text == "" {
+		t.Fatalf("add cluster.%s here", name)
+	}
+	return text
 }
 
 func TestAChangedCopyCostsNeitherItsFilesNorTheMetadata(t *testing.T) {

@@ -94,6 +94,7 @@ func metadataMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 		if slices.ContainsFunc(v.Masters, isDown) || isOnFaultyDisk(v, m.ID) {
 			continue
 		}
+		first := len(problems)
 		if p, ok := metadataMemberProblem(v.S3, m); ok {
 			problems = append(problems, p)
 		}
@@ -114,6 +115,7 @@ func metadataMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 			problems = append(problems, withFirstStep(p,
 				"see the cause with weedd s3 explain --sign-ins, and correct s3.issuers or start the provider"))
 		}
+		about(m.Address, problems[first:]...)
 	}
 	return problems
 }

@@ -29,6 +29,7 @@ const (
 // change with each attempt, and would then be a new event each time.
 func targetProblems(targets []cluster.S3Target) (problems []cluster.ViewProblem) {
 	for _, t := range targets {
+		first := len(problems)
 		if p, ok := deliveryProblem(t); ok {
 			problems = append(problems, p)
 		}
@@ -46,6 +47,7 @@ func targetProblems(targets []cluster.S3Target) (problems []cluster.ViewProblem)
 				"either it has missed their deletion, which --remove-extra fixes, or this cluster has lost them, "+
 				"and they are the only copy", t.Name))
 		}
+		about(t.Name, problems[first:]...)
 	}
 	return problems
 }

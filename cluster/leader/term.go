@@ -39,6 +39,7 @@ type term struct {
 	batcher   batcher
 	growQueue growQueue
 	shortages shortages
+	unknown   unknownHealth
 
 	toConfirm decisionToConfirm
 	cadence   cadence

@@ -142,6 +142,8 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		noKeyProblems(t.opt.AdmitsAnyNode),
 		t.sharedNameProblems(members),
 		deniedDeleteProblems(members),
+		certificateProblems(members),
+		t.opt.AlertProblems(),
 		takeoverProblems(cat, observed, members, &v),
 		loneWriteProblems(members, troubled, &v),
 		noRoom,
@@ -160,6 +162,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	replaceNodeIDs(&v, names.Replacer())
 	v.NameData(t.opt.DataToName)
+	v.UnknownSeconds = t.unknown.seconds(v, now)
 	for _, i := range counted.repaired {
 		repaired = append(repaired, adv.alive.show(&observed.Volumes[i]))
 	}
@@ -415,26 +418,31 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 		}
 		name := names.Of(n.ID)
 		if p, isAbsent := a.absenceProblem(n, name); isAbsent {
-			out = append(out, p)
+			out = append(out, about(name, p)...)
 			continue
 		}
-		switch {
-		case n.Unheard():
-			out = append(out, warnProblem(nodeUnheard,
-				"volume server %s has not reported to this leader yet: its volumes are unknown", name))
-		case !n.Ready:
-			p := warnProblem(nodeNotReady, "volume server %s is not ready", name)
-			out = append(out, withFirstStep(p,
-				"unless it is starting or stopping, remove the cause that weedd doctor or the log shows on its host"))
-		}
+		out = append(out, about(name, unreadyProblems(n, name)...)...)
 		for _, d := range n.Disks {
 			if d.Trouble() != "" {
-				out = append(out, a.diskProblem(n.ID, name, d))
+				out = append(out, about(name+" "+d.Dir, a.diskProblem(n.ID, name, d))...)
 			}
 		}
-		out = append(out, asideProblems(n, name)...)
+		out = append(out, about(name, asideProblems(n, name)...)...)
 	}
 	return out
+}
+
+// unreadyProblems reports a volume server that is up, but does not serve.
+func unreadyProblems(n cluster.ViewNode, name string) []cluster.ViewProblem {
+	switch {
+	case n.Unheard():
+		return []cluster.ViewProblem{warnProblem(nodeUnheard,
+			"volume server %s has not reported to this leader yet: its volumes are unknown", name)}
+	case !n.Ready:
+		return []cluster.ViewProblem{withFirstStep(warnProblem(nodeNotReady, "volume server %s is not ready", name),
+			"unless it is starting or stopping, remove the cause that weedd doctor or the log shows on its host")}
+	}
+	return nil
 }
 
 // absenceProblem reports a volume server that is down or was replaced.
@@ -448,6 +456,7 @@ func (a *adviser) absenceProblem(n cluster.ViewNode, name string) (p cluster.Vie
 			"its copies are rebuilt where the others have the data", name), true
 	case !n.Alive:
 		p = errorProblem(nodeDown, "volume server %s %s", name, a.describeDown(n.URL, n.Stopped))
+		p.Planned = n.Stopped
 		if a.absent[n.ID] && !draining && !a.wrongKey.has(n.URL) {
 			p = withGiveUpHint(p, "weedd drain", a.address(n.ID))
 		}
@@ -518,7 +527,7 @@ func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) 
 // early means that the leader is new, so that gossip may not have met them yet.
 func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.ViewProblem) {
 	for _, m := range a.view.Masters {
-		name := cmp.Or(m.Address, string(m.ID))
+		name, first := cmp.Or(m.Address, string(m.ID)), len(out)
 		hasItsAddress := func(o cluster.ViewMaster) bool { return o.Alive && o.Internal == m.Address }
 		switch {
 		case isOnFaultyDisk(a.view, m.ID):
@@ -534,6 +543,7 @@ func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.V
 				"if that master is permanently lost, run weedd master remove %s", m.RaftID))
 		case !m.Alive:
 			p := errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
+			p.Planned = m.Stopped
 			if a.absent[m.ID] && !a.wrongKey.has(m.Address) {
 				p = withGiveUpHint(p, "weedd master remove", a.masterArgument(m))
 			}
@@ -542,6 +552,7 @@ func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.V
 			out = append(out, errorProblem(masterOld, "master %s cannot follow: it has protocol version %d, "+
 				"but the masters already use version %d; upgrade it", name, m.Version, usedVersion))
 		}
+		about(name, out[first:]...)
 	}
 	return out
 }

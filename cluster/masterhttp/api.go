@@ -24,6 +24,7 @@ import (
 
 	"github.com/julienschmidt/httprouter"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/singleflight"
 
 	"weedd/cluster"
 	"weedd/cluster/master"
@@ -97,6 +98,8 @@ type Options struct {
 	Console  Console         // nil: its routes do not exist
 	// IsOnDisks reports whether this master's host has a store on several disks; nil is false.
 	IsOnDisks func() bool
+	// TestAlerts answers an admin's request for test messages. If it is nil, that route does not exist.
+	TestAlerts func(http.ResponseWriter, *http.Request) error
 
 	DefaultReplication volume.Placement
 	GarbageThreshold   float64            // default for /vol/vacuum; 0 is 0.3
@@ -124,7 +127,8 @@ type API struct {
 	files      *httprouter.Router
 	fileClient *http.Client // asks volume servers for the metadata of files
 
-	longLists chan struct{} // has an element for each long list of volumes that is being made
+	longLists chan struct{}      // has an element for each long list of volumes that is being made
+	verdicts  singleflight.Group // of handleHealthy
 }
 
 // New makes an API. It starts no goroutines.
@@ -178,6 +182,7 @@ func (a *API) route() {
 	read := []string{"GET", "HEAD"}
 	a.handle("/cluster/status", a.requireMonitor(a.handleClusterStatus), read)
 	a.handle("/cluster/healthz", a.handleClusterHealthz, read)
+	a.handle("/cluster/healthy", a.handleHealthy, read)
 	a.handle("/cluster/gossip", a.handleGossip, read)
 	a.handle("/cluster/view", a.requireMonitor(a.handleView), read)
 	a.handle("/cluster/known", a.requireMonitor(a.handleKnown), read)
@@ -189,6 +194,9 @@ func (a *API) route() {
 	a.handle("/cluster/files", withCheck(a.opts.Access.CheckAdminView, withParams(a.handleListing)), []string{"GET", "POST"})
 	a.handle("/cluster/thumbnail", withCheck(a.opts.Access.CheckAdminView, a.handleThumbnail), []string{"GET", "POST"})
 	a.handle("/cluster/collection", withCheck(a.opts.Access.CheckAdmin, withRequester(a.handleRemoveCollection)), []string{"DELETE"})
+	if a.opts.TestAlerts != nil {
+		a.handle("/cluster/alerts/test", withCheck(a.opts.Access.CheckAdmin, a.opts.TestAlerts), []string{"POST"})
+	}
 	for _, route := range a.opts.S3 {
 		check := a.opts.Access.CheckAdmin
 		if slices.Contains(s3Views, route.Path) {

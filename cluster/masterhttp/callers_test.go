@@ -115,6 +115,7 @@ func newWalk(t *testing.T) *walk {
 		o := options(t, c, &group{c, "m1:9333", []string{"m1:9333"}})
 		o.Access, o.Origins, o.Metrics = a, origins, web.Favicon
 		o.S3 = s3Routes()
+		o.TestAlerts = func(http.ResponseWriter, *http.Request) error { return nil }
 		vol := volumehttp.New(volumehttp.Options{Blobs: blobs{c}, Log: slog.New(slog.DiscardHandler), Access: a, Origins: origins, Metrics: o.Metrics, Scrub: scrubber{}})
 		t.Cleanup(func() {
 			if err := vol.Close(); err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // onlyInOpenAPI matches the routes behind the console and the commands of admins.
-var onlyInOpenAPI = regexp.MustCompile(`^master \w+ /(cluster/(s3/|nodes/|self|operation|thumbnail|collection)|ui/files)`)
+var onlyInOpenAPI = regexp.MustCompile(`^master \w+ /(cluster/(s3/|nodes/|alerts/|self|operation|thumbnail|collection)|ui/files)`)
 
 // daemon/docs/reference/HTTP.md has an entry for each other route with its methods, and no others. daemontest runs its
 // examples.

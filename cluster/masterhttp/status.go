@@ -1,8 +1,10 @@
 package masterhttp
 
 import (
+	"context"
 	"net/http"
 
+	"weedd/cluster"
 	"weedd/volume"
 	"weedd/volume/web"
 )
@@ -26,6 +28,23 @@ func (a *API) handleClusterHealthz(w http.ResponseWriter, _ *http.Request) error
 		return nil
 	}
 	web.WriteEmpty(w, http.StatusOK)
+	return nil
+}
+
+// handleHealthy serves /cluster/healthy, for uptime monitors. Anybody may ask, so the response has no body, and
+// requests that overlap share one call to the leader.
+func (a *API) handleHealthy(w http.ResponseWriter, r *http.Request) error {
+	passes, _, _ := a.verdicts.Do("", func() (any, error) {
+		v, err := a.opts.Master.Summary(context.WithoutCancel(r.Context()), cluster.ViewQuery{})
+		return err == nil && v.PassesAsHealthy(), nil
+	})
+	status := http.StatusServiceUnavailable
+	if passes.(bool) {
+		status = http.StatusOK
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	web.RetryLater(w.Header(), status)
+	web.WriteEmpty(w, status)
 	return nil
 }
 

@@ -64,7 +64,7 @@ func TestDoctorBeforeTheFirstStart(t *testing.T) {
 	}
 	for _, want := range []string{
 		fmt.Sprintf("error  cli.test (process %d) uses 127.0.0.1:%d, which this node needs (internal.port)\n       → stop it", os.Getpid(), internal),
-		"error  " + disk + " (volume.disks) does not answer", "\ngood   cluster key\n", "of 21 checks passed\n",
+		"error  " + disk + " (volume.disks) does not answer", "\ngood   cluster key\n", "of 22 checks passed\n",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in:\n%s", want, out)

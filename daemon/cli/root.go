@@ -76,7 +76,7 @@ Most other commands ask the master on this host, or the one that --master names.
 // groupByTask sorts the commands in the help of weedd, and of weedd s3, under headings.
 func groupByTask(root, s3 *cobra.Command) {
 	addHeading(root, "S3", "s3")
-	addHeading(root, "run and monitor", "run", "server", "config", "doctor", "status", "ready", "events", "explain", "token", "version")
+	addHeading(root, "run and monitor", "run", "server", "config", "doctor", "status", "ready", "events", "alerts", "explain", "token", "version")
 	addHeading(root, "back up", "backup", "restore")
 	addHeading(root, "maintain hosts and disks", "disk", "drain", "balance", "repair", "replication", "code", "readonly", "master", "finalize")
 	addHeading(root, "emergencies", "recover", "takeover", "promote", "merge", "forget", "volume")

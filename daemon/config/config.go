@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/alerts"
 	"weedd/volume"
 )
 
@@ -53,6 +54,8 @@ type Config struct {
 	Volume   Volume   `mapstructure:"volume"` // ignored without the role
 	Limits   Limits   `mapstructure:"limits"`
 	S3       S3       `mapstructure:"s3"` // see HasS3
+
+	Alerts alerts.Settings `mapstructure:"alerts"` // without effect on a node that is no master
 }
 
 // Log says what is logged, to standard error.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/alerts/channel"
 	"weedd/volume"
 	"weedd/volume/base/textfile"
 )
@@ -26,7 +27,7 @@ func (k key) decode(v any) (any, error) {
 	text, ok := v.(string)
 	if !ok {
 		switch k.field(new(Config)).(type) {
-		case *string, *netip.Addr, *[]string, *cluster.Role, *[]Disk, *[]Issuer:
+		case *string, *netip.Addr, *[]string, *cluster.Role, *[]Disk, *[]Issuer, *channel.Address, *[]channel.Address:
 			return nil, fmt.Errorf("%s is not a string; write it in quotes, as in %s", formatValue(v), k.example())
 		}
 		text = formatValue(v)
@@ -53,7 +54,7 @@ func (k key) decodeText(text, shown string) (any, error) {
 // decodeList is decode for a list, whose items must be strings.
 func (k key) decodeList(list []any) (any, error) {
 	switch k.field(new(Config)).(type) {
-	case *[]string, *cluster.Role, *[]Issuer:
+	case *[]string, *cluster.Role, *[]Issuer, *[]channel.Address:
 	case *[]Disk:
 		if slices.ContainsFunc(list, func(v any) bool { _, ok := v.(string); return !ok }) || len(list) == 0 {
 			return nil, errDisks
@@ -72,6 +73,9 @@ func (k key) decodeList(list []any) (any, error) {
 	if k.name == "disks" && len(words) > 0 { // a path may have a comma
 		return words, nil
 	}
+	if k.name == alertsToKey { // a URL may have a comma
+		return k.read(strings.Join(words, "\n"))
+	}
 	return k.read(strings.Join(words, ","))
 }
 
@@ -86,6 +90,10 @@ func (k key) read(s string) (any, error) {
 		return parseDisks(s)
 	case *[]Issuer:
 		return parseIssuers(s)
+	case *channel.Address:
+		return channel.Address(strings.TrimSpace(s)), nil
+	case *[]channel.Address:
+		return parseAddresses(s), nil
 	}
 	s = cleanText(s)
 	switch k.field(new(Config)).(type) {

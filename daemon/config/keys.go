@@ -41,6 +41,7 @@ var sections = []struct {
 	{"master", cluster.RoleMaster, "The master role: masters agree on which volumes exist, assign file ids and accept uploads at\n/submit.", false},
 	{"volume", cluster.RoleVolume, "The volume role: stores files in volumes and serves them.", false},
 	{"limits", 0, "Limits on the load that one daemon accepts. All keys are (live).", true},
+	{"alerts", 0, "Messages to you about the problems of weedd status. Use the same settings on every master, and try\nthem with \"weedd alerts test\". In place of a URL, write the absolute path of a file with it, which\nkeeps the secret out of this file. All keys are (live).", true},
 	// It is the last, so that its key http is an error, and no other role's port, while its header is a comment.
 	{s3Section, 0, "Buckets and objects by Amazon's S3 protocol. The section turns S3 on, even if it is empty, and so\ndoes any WEEDD_S3_ variable. Add it on all masters. They then keep the metadata of the objects,\nand cannot be downgraded to a release without S3.", false},
 }
@@ -214,6 +215,17 @@ var keys = []key{
 		doc: "How long a planned stop waits for requests in flight."},
 	{name: "limits.lane", live: true, field: func(c *Config) any { return &c.Limits.Lane },
 		doc: "Serve simple requests to the public ports on a fast path. If false, they take the same, slower\npath as all other requests, which can help with debugging."},
+
+	{name: alertsToKey, live: true, sample: `["/etc/weedd/alerts.url"]`, field: func(c *Config) any { return &c.Alerts.To },
+		doc: "The channels that get each message:\n" +
+			"  https://ntfy.sh/TOPIC                        ntfy, or any receiver of plain text\n" +
+			"  slack+https://HOST/PATH                      Slack, Mattermost, or Discord's /slack\n" +
+			"  gotify+https://HOST/message?token=TOKEN      Gotify\n" +
+			"  smtp://USER:PASSWORD@HOST:587?from=A&to=B    mail with STARTTLS; smtps:// for port 465"},
+	{name: heartbeatKey, live: true, sample: `"/etc/weedd/heartbeat.url"`, field: func(c *Config) any { return &c.Alerts.Heartbeat },
+		doc: "A monitor's URL, which gets a GET each minute. That stops when no master leads, or when messages\nreach no channel."},
+	{name: "alerts.name", live: true, sample: `"office"`, field: func(c *Config) any { return &c.Alerts.Name },
+		doc: "What the messages call this store. The default is the name of the host that sends them."},
 
 	{name: "s3.http", sample: "9000", optional: true, field: func(c *Config) any { return &c.S3.HTTP },
 		doc: "Port of the S3 API, or \"address:port\" to bind one address only. The default is 9000. 0 is the same\nas having no section. [tls], access.allow and [limits] apply as on master.http."},

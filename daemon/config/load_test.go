@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/alerts/channel"
 	"weedd/volume"
 )
 
@@ -26,6 +27,7 @@ func onHost(addresses ...string) Loader {
 		"etc/weedd/grpc-ca.pem": {Mode: 0o644}, "etc/weedd/grpc.pem": {Mode: 0o644}, "etc/weedd/grpc.key": {Mode: 0o600}, "etc/weedd/public.pem": {Mode: 0o644}, "etc/weedd/public.key": {Mode: 0o600}, "etc/weedd/jwt-write.key": {Mode: 0o600}, "etc/weedd/jwt-read.key": {Mode: 0o600},
 		"creds/jwt-read.key": {Mode: 0o400}, "creds/s3-encryption.key": {Mode: 0o400}, "etc/weedd/s3-secret.key": {Mode: 0o600},
 		"etc/weedd/tls/cert.pem": {Mode: 0o644}, "etc/weedd/tls/key.pem": {Mode: 0o600}, "etc/weedd/clients.pem": {Mode: 0o644},
+		"etc/weedd/alerts.url": {Mode: 0o640}, "etc/weedd/heartbeat.url": {Mode: 0o640},
 	}
 	return Loader{
 		Interfaces: func() (out []netip.Addr, err error) {
@@ -112,7 +114,7 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 		},
 		"a section like no other is shown all": {
 			text: both + "[filer]\n",
-			want: []string{"weedd.toml:5: filer: unknown section; the sections are log, internal, gossip, pki, tls, grpc, access, master, volume, limits, s3"},
+			want: []string{"weedd.toml:5: filer: unknown section; the sections are log, internal, gossip, pki, tls, grpc, access, master, volume, limits, alerts, s3"},
 		},
 		"a key twice": {
 			text: both + "http = 1\nhttp = 2\n",
@@ -459,6 +461,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"s3.issuers": {`[{ url = "https://a.example", name = "A, B" }]`, []Issuer{{URL: "https://a.example", Name: "A, B"}}},
 
 		"s3.signature_v2": {"false", false}, "s3.like_minio": {"true", true}, "s3.cors_origins": {"https://*.a.test", []string{"https://*.a.test"}}, "name": {"n1", "n1"}, "access.s3_only": {"true", true},
+		"alerts.to": {"https://h/a,/k", []channel.Address{"https://h/a", "/k"}}, "alerts.heartbeat": {"/k", channel.Address("/k")}, "alerts.name": {"office", "office"},
 		"s3.admin": {"true", true}, "s3.declaration": {"/s3.toml", "/s3.toml"},
 		"s3.access_key": {"app", "app"}, "s3.encryption_key": {"/k", "/k"}, "s3.secret_key_file": {"/k", "/k"}, "s3.buckets": {"aaa,bbb:download", []string{"aaa", "bbb:download"}},
 	}

@@ -98,7 +98,7 @@ func (s *scan) explainSyntax(text string) (name, hint string) {
 // It returns "" for an unknown key, for a list, and for a key whose value may be a secret.
 func correctValue(name, value string) (string, error) {
 	k, known := findKey(name)
-	if !known || strings.HasPrefix(value, "[") || strings.Contains(name, "key") {
+	if !known || strings.HasPrefix(value, "[") || strings.Contains(name, "key") || name == alertsToKey || name == heartbeatKey {
 		return "", nil
 	}
 	bare := strings.Trim(remark.ReplaceAllString(value, ""), "\"',; \t")

@@ -69,6 +69,7 @@ func (c *check) all() {
 	}
 	c.hostDisks()
 	c.limits()
+	c.alerts()
 }
 
 // values checks each value on its own, by the limits in the table of keys.
@@ -206,7 +207,7 @@ func (c Config) credentials() []file {
 		{"tls.cert", c.TLS.Cert}, {"tls.key", c.TLS.Key}, {"grpc.ca", c.GRPC.CA}, {"grpc.cert", c.GRPC.Cert}, {"grpc.key", c.GRPC.Key},
 		{"access.write_key", c.Access.WriteKey}, {"access.read_key", c.Access.ReadKey}, {secretFileKey, c.S3.SecretKeyFile},
 		{encryptionKeyKey, c.S3.EncryptionKey},
-	}, slices.Concat(c.TLS.authorities(), c.S3.issuerFiles())...)
+	}, slices.Concat(c.TLS.authorities(), c.S3.issuerFiles(), c.alertFiles())...)
 }
 
 // access checks the settings for access to the public ports.

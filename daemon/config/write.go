@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/alerts/channel"
 	"weedd/volume"
 )
 
@@ -18,7 +19,8 @@ import (
 func (l Loaded) Write(w io.Writer) error {
 	var b bytes.Buffer
 	for _, sec := range sections {
-		if sec.role != 0 && !l.Has(sec.role) || sec.name == s3Section && !l.HasS3() {
+		isUnused := sec.name == s3Section && !l.HasS3() || sec.name == "alerts" && !l.Alerts.IsOn() && l.Alerts.Name == ""
+		if sec.role != 0 && !l.Has(sec.role) || isUnused {
 			continue
 		}
 		if sec.name != "" {
@@ -155,6 +157,12 @@ func literalOf(v any) string {
 		words := make([]string, len(v))
 		for i, d := range v {
 			words[i] = d.String()
+		}
+		return list(words)
+	case []channel.Address:
+		words := make([]string, len(v))
+		for i, address := range v {
+			words[i] = address.String()
 		}
 		return list(words)
 	case []Issuer:

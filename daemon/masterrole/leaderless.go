@@ -85,6 +85,7 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	}
 	for i, p := range v.Problems {
 		v.Problems[i].What = v.DiskWording().Replace(p.What)
+		v.Problems[i].Type = cmp.Or(p.Type, cluster.ProblemNoLeader)
 	}
 	v.NameData(m.dataToName())
 	return v
@@ -138,18 +139,22 @@ func quorumProblems(v cluster.View, self string, wrongKeyHosts []string) []clust
 		}
 		voters++
 		disk, _ := v.FindDisk(m.ID)
+		p := cluster.ViewProblem{Type: cluster.ProblemMasterDown, About: m.Address, Severity: cluster.SeverityError}
+		p.What, p.Planned = "master "+m.Address+" is down", m.Stopped
 		switch host := hostOf(m.Address); {
 		case m.Alive:
+			continue
 		case disk.IsFaulty():
-			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: disk.Fault(), First: disk.HowToBringBack()})
+			p = disk.FaultProblem()
 		case v.AddressTaken(m.ID):
-			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: "master " + m.Address + " is down", First: cluster.FindHost(m.ID, m.Name), Command: "systemctl start weedd"})
+			p.First, p.Command = cluster.FindHost(m.ID, m.Name), "systemctl start weedd"
 		case slices.Contains(wrongKeyHosts, host):
 			refused++
-			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: "master " + m.Address + " is refused: its host runs with another cluster key than this one, or none"})
+			p.What = "master " + m.Address + " is refused: its host runs with another cluster key than this one, or none"
 		default:
-			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: "master " + m.Address + " is down", First: cluster.CheckNotRunning, On: host, Command: "systemctl start weedd"})
+			p.First, p.On, p.Command = cluster.CheckNotRunning, host, "systemctl start weedd"
 		}
+		down = append(down, p)
 	}
 	up, needed := voters-len(down), voters/2+1
 	p := cluster.ViewProblem{Severity: cluster.SeverityError, What: fmt.Sprintf("no master leads: %d of %s %s up, and electing a leader takes %d", up, volume.Count(voters, "master"), volume.Agree(up, "is", "are"), needed)}

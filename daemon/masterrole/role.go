@@ -8,6 +8,7 @@
 //	seat.go          the catalog and its members, as the metadata of S3 needs them
 //	service.go       the calls of other nodes to this master
 //	events.go        what goes into the event log
+//	alerts.go        what the owner is told
 //	rings.go         SeaweedFS's filers and their lock rings
 //	idempotency.go   which master remembers an idempotency key
 //	leaderless.go    what an operator learns while no master leads; takeover.go acts on it
@@ -47,6 +48,8 @@ import (
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
+	"weedd/daemon/alerts"
+	"weedd/daemon/alerts/channel"
 	"weedd/daemon/config"
 	"weedd/daemon/config/datadir"
 	"weedd/daemon/network/internalnet"
@@ -94,7 +97,8 @@ type Services struct {
 	IsVacant func(context.Context, volume.Entry) (bool, error)
 	AskDisks func(context.Context, cluster.Node) (cluster.HostDisks, error)
 
-	OnLoneWrite func() // see master.Options
+	OnLoneWrite func()          // see master.Options
+	Channels    channel.Network // the way to the owner
 }
 
 // Role is the master role of one node. Call Open, Start, Run and Close, in this order.
@@ -124,6 +128,9 @@ type Role struct {
 	ring     *ring.Coordinator
 	api      *masterhttp.API
 	live     atomic.Pointer[config.Master] // for the keys that change while running
+
+	alerts        *alerts.Watcher
+	alertSettings atomic.Pointer[alerts.Settings]
 }
 
 // quietAfterStuck is how long a master does not stand for election after a run
@@ -221,12 +228,15 @@ func (m *Role) Start(s Services) http.Handler {
 	m.client, m.viewS3, m.askDisks = s.Client, s.ViewS3, s.AskDisks
 	m.live.Store(&cfg.Master)
 	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
+	m.alertSettings.Store(&cfg.Alerts)
+	m.alerts = m.newAlerts(s.Channels)
 	writable := cfg.Master.WritableVolumes // whatever their number of copies
 	m.leader = leader.New(leader.Options{
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Successor: m.successor, Logger: m.opts.Log,
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), GarbageMayWait: !cfg.Master.HasGarbageThreshold(), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication, AdmitsAnyNode: cfg.AdmitsAnyNode(),
 		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, Disks: m.viewDisks, DataToName: m.dataToName(), IsVacant: s.IsVacant, OwnDisks: m.opts.OwnDisks,
+		AlertProblems: m.alerts.Problems,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: [4]int{writable, writable, writable, writable}, NoAdopt: !cfg.Master.Adopt},
 	})
@@ -275,6 +285,7 @@ func (m *Role) Run(ctx context.Context) error {
 	loops.Go(func() { m.group.Lead(ctx, m.lead) })
 	loops.Go(func() { m.learnEvents(ctx) })
 	loops.Go(func() { m.learnDisks(ctx) })
+	loops.Go(func() { m.alerts.Run(ctx) })
 	loops.Go(func() { m.rememberForeign(ctx) })
 	loops.Go(func() { m.seen.follow(ctx, m.mesh) })
 	loops.Wait()
@@ -346,6 +357,7 @@ func (m *Role) Reload(cfg config.Config) {
 	m.master.SetHold(cfg.Limits.Hold)
 	m.master.RequireTwoCopies(cfg.Master.RequireTwoCopies)
 	m.live.Store(&cfg.Master)
+	m.alertSettings.Store(&cfg.Alerts)
 	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
 }
 

@@ -62,6 +62,7 @@ var checks = []check{
 	{"open files", checkOpenFiles, false},
 	{"memory", checkMemory, false},
 	{"service", checkService, false},
+	{"messages", checkMessages, false},
 	{"readiness", checkReadiness, true},
 }
 

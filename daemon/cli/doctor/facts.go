@@ -20,6 +20,7 @@ type Facts struct {
 	FileSize int64  // limits.file_size
 	Coding   bool   // volumes are erasure coded
 	S3       bool   // the node serves S3
+	IsSilent bool   // it is a master that tells nobody of problems
 
 	Certificates []certs.Expiry
 	PortsInUse   []Port // ports that this node needs but other programs use

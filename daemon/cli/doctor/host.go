@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"weedd/cluster"
+
 	"weedd/daemon/network/front"
 	"weedd/volume"
 )
@@ -19,6 +21,13 @@ func checkCertificates(f Facts, found *findings) {
 		case c.Soon:
 			found.warn(fmt.Sprintf("the certificate in [%s] expires on %s", c.Section, day), "replace it with a new one; weedd reloads the files within seconds")
 		}
+	}
+}
+
+func checkMessages(f Facts, found *findings) {
+	if f.IsSilent {
+		found.add(cluster.SeverityInfo, "nobody is told when a disk or a host fails",
+			"name a channel in alerts.to, as weedd config default explains, and try it with weedd alerts test")
 	}
 }
 

@@ -228,7 +228,7 @@ func AboutNode(cfg config.Config, memory int64) Facts {
 	f := Facts{Address: cfg.Address, Loopback: cfg.Loopback(), FileSize: int64(cfg.Limits.FileSize), Coding: cfg.Master.CodeAfter > 0, KeyFile: cfg.ClusterKey,
 		Limits: OwnLimits(memory), Certificates: certs.Expiries(cfg)}
 	if cfg.Has(cluster.RoleMaster) {
-		f.Expect = cfg.Master.Expect
+		f.Expect, f.IsSilent = cfg.Master.Expect, !cfg.Alerts.IsOn()
 	}
 	f.S3 = cfg.HasS3()
 	if f.S3 {

@@ -9,7 +9,7 @@ import "github.com/spf13/cobra"
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		newStatusCommand(), newReadyCommand(), newEventsCommand(), newExplainCommand(),
+		newStatusCommand(), newReadyCommand(), newEventsCommand(), newAlertsCommand(), newExplainCommand(),
 		newDiskCommand(), newDrainCommand(), newBalanceCommand(), newRepairCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(),
 		newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newTakeoverCommand(), newCollectionCommand(),
 		newFinalizeCommand(), newTokenCommand(),

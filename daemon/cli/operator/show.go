@@ -69,14 +69,7 @@ func printProblems(b *strings.Builder, problems []cluster.ViewProblem, each bool
 
 // remedyText returns the lines with what to do and what to type; "" if there is neither.
 func remedyText(p cluster.ViewProblem) (text string) {
-	lines := p.Steps()
-	switch {
-	case p.Command != "" && p.On != "":
-		lines = append(lines, "on "+p.On+": "+p.Command)
-	case p.Command != "":
-		lines = append(lines, p.Command)
-	}
-	for _, line := range lines {
+	for _, line := range p.Advice() {
 		text += "         → " + line + "\n"
 	}
 	return text

@@ -29,6 +29,7 @@ type statusOptions struct {
 	query   cluster.ViewQuery // from the flags that select volumes
 	paged   bool              // any of those was given
 	whole   bool
+	healthy bool
 	wait    time.Duration
 	timeout time.Duration
 }
@@ -59,6 +60,10 @@ them no worse. Lost objects, a missing S3 port, and a floating address on no hos
 several are such warnings, but the status no longer says "healthy". With --whole, any
 trouble with a webhook, mirror or replica is only a warning too, even dropped events.
 
+--healthy is for monitors: the command then fails unless the first line says "healthy".
+"not known yet" fails only after five minutes. The URL /cluster/healthy gives the same
+verdict.
+
 --wait also lasts while the status says "not known yet", as just after a start.
 
 A missing encryption key fails --whole, unless no master has that key and new objects use
@@ -88,6 +93,7 @@ and what to do next. If no master answers, a host with the key disks shows those
   weedd status --with-problems --limit 100
   weedd status --collection photos --limit 100 --after 4711
   weedd status --whole --wait 5m && systemctl restart weedd
+  weedd status --healthy >/dev/null || echo "look at the store"
   weedd status --json --limit 0 | jq '.problems'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := opt.readSelection(cmd, volumes); err != nil {
@@ -111,6 +117,7 @@ and what to do next. If no master answers, a host with the key disks shows those
 	f.StringVar(&opt.query.Collection, "collection", "", "list only the volumes of this collection")
 	f.BoolVar(&opt.query.Problems, "with-problems", false, "list only volumes that have a problem, or lack a copy or shard")
 	f.BoolVar(&opt.whole, "whole", false, "report an error if any node or copy is missing")
+	f.BoolVar(&opt.healthy, "healthy", false, `exit with 1 unless the status says "healthy"`)
 	f.DurationVar(&opt.wait, "wait", 0, "wait up to this long for the cluster to become healthy")
 	f.DurationVar(&opt.timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	return cmd
@@ -217,6 +224,9 @@ func status(ctx context.Context, opt statusOptions, last bool, out io.Writer) er
 	err = command.Print(out, opt.json, forJSON(view, opt.paged), func() string { return viewText(view, opt.viewOptions) })
 	if n := command.CountIf(view.Problems, isError); err == nil && n > 0 {
 		err = command.WithExitCode(command.ExitProblems, fmt.Errorf("the cluster has %s", volume.Count(n, "error")))
+	}
+	if err == nil && opt.healthy && !view.PassesAsHealthy() {
+		err = command.WithExitCode(command.ExitProblems, errors.New("the cluster is not healthy"))
 	}
 	return err
 }

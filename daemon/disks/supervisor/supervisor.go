@@ -70,6 +70,7 @@ func Run(ctx context.Context, cfg config.Config, o Options) error {
 	ticking, stopTicking := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopTicking()
 	go s.tick(ticking)
+	go s.watchMasters(ctx, cfg.Address)
 	defer s.stop()
 	if err := s.open(ctx); err != nil {
 		return err

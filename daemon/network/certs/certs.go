@@ -97,10 +97,14 @@ func (s *Set) Check(now time.Time) {
 	}
 }
 
-// Run calls Check until ctx ends.
-func (s *Set) Run(ctx context.Context) {
-	for {
+// Run calls Check until ctx ends. It calls announce whenever it changes whether any certificate expires soon.
+func (s *Set) Run(ctx context.Context, announce func(expiring bool)) {
+	for announced := false; ; {
 		s.Check(time.Now())
+		if expiring := slices.ContainsFunc(s.sections, (*section).isExpiring); expiring != announced {
+			announced = expiring
+			announce(expiring)
+		}
 		select {
 		case <-ctx.Done():
 			return

@@ -81,6 +81,12 @@ func expiresSoon(from, until, now time.Time) bool {
 	return until.Sub(now) < min(warnBefore, until.Sub(from)/5)
 }
 
+func (c *section) isExpiring() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return expiresSoon(c.from, c.until, time.Now())
+}
+
 // expiresAt returns when the certificates in effect expire, in seconds since 1970.
 func (c *section) expiresAt() float64 {
 	c.mu.Lock()

@@ -39,6 +39,7 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"Operation":          reflect.TypeFor[cluster.Operation](),
 		"Outcome":            reflect.TypeFor[cluster.Outcome](),
 		"Event":              reflect.TypeFor[cluster.Event](),
+		"AlertTests":         reflect.TypeFor[cluster.AlertTests](),
 		"Traffic":            reflect.TypeFor[cluster.Traffic](),
 		"FilePage":           reflect.TypeFor[bulk.Page](),
 		"Manifest":           reflect.TypeFor[chunked.Manifest](),

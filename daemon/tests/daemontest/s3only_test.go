@@ -99,7 +99,7 @@ func TestAStrangerReachesNothingButS3(t *testing.T) {
 		n := h.node()
 		fid := h.put("", 100)
 		ports := []struct{ addr, open, monitored string }{
-			{n.Self.MasterHTTP, "/healthz /readyz /cluster/healthz /cluster/gossip /favicon.ico /ui/files /ui/files/ /ui/files/main.js /ui/files/s3 /ui/files/signin /ui/files/session /ui/files/admin",
+			{n.Self.MasterHTTP, "/healthz /readyz /cluster/healthz /cluster/healthy /cluster/gossip /favicon.ico /ui/files /ui/files/ /ui/files/main.js /ui/files/s3 /ui/files/signin /ui/files/session /ui/files/admin",
 				"/ /ui/index.html /metrics /raft/stats /cluster/status /cluster/view /cluster/known /cluster/events /cluster/traffic /cluster/operation"},
 			{n.Self.VolumeHTTP, "/healthz /readyz /favicon.ico", "/ /ui/index.html /metrics /status"},
 			{n.Config.Address + ":8081", "", ""},

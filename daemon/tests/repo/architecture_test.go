@@ -31,6 +31,7 @@ var layers = []layer{
 		"daemon/s3/metadata", "daemon/s3/access/lastuse", "daemon/s3/access/requestlimit",
 		"daemon/s3/access/manage", "daemon/s3/minio/miniopolicy",
 	}},
+	{name: "messages to the owner", packages: []string{"daemon/alerts/channel", "daemon/alerts"}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/reader", "volume/store/snapshot", "volume/store/ledger",
@@ -80,6 +81,7 @@ var layers = []layer{
 		"daemon/tests/drill", "daemon/tests/e2e", "daemon/tests/goapi", "daemon/tests/helm", "daemon/tests/interop",
 		"daemon/tests/mastersim", "daemon/tests/repo", "daemon/tests/warnings", "daemon/s3/metadata/metatest",
 		"daemon/s3/data/blobs/blobstest", "daemon/backup/bucket/buckettest", "daemon/s3/access/issuer/issuertest", "daemon/tests/scale",
+		"daemon/alerts/alertstest",
 	}},
 }
 
@@ -95,6 +97,7 @@ var owners = map[string][]string{
 	"github.com/cockroachdb/pebble/v2":    {"daemon/s3/metadata/metadb"},
 	"github.com/hashicorp/memberlist":     {"cluster/gossip"},
 	"github.com/klauspost/reedsolomon":    {"volume/erasure"},
+	"github.com/wneessen/go-mail":         {"daemon/alerts/channel"},
 	"github.com/spf13/viper":              {"daemon/config"},
 	"github.com/pelletier/go-toml/v2":     {"daemon/config", "daemon/config/weedflags"},
 	"github.com/coreos/go-systemd/v22":    {"daemon", "daemon/disks/supervisor"},

@@ -1,0 +1,34 @@
+package masterrole
+
+import (
+	"context"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/alerts"
+	"weedd/daemon/alerts/channel"
+)
+
+// summaryPatience is how long the leader may take to show its problems.
+const summaryPatience = 10 * time.Second
+
+func (m *Role) newAlerts(network channel.Network) *alerts.Watcher {
+	return alerts.New(alerts.Options{
+		Settings: func() alerts.Settings { return *m.alertSettings.Load() }, Status: m.statusForAlerts,
+		Notes: m.events, Now: m.clock.Now, Address: m.opts.Config.Address, Network: network, Log: m.opts.Log,
+	})
+}
+
+// statusForAlerts returns the leader's problems, or else those that this master knows by itself.
+func (m *Role) statusForAlerts(ctx context.Context) alerts.Status {
+	ctx, cancel := context.WithTimeout(ctx, summaryPatience)
+	defer cancel()
+	v, err := m.master.Summary(ctx, cluster.ViewQuery{})
+	if err != nil {
+		v = m.viewWithoutLeader()
+	}
+	return alerts.StatusOf(v, err == nil, m.self)
+}
+
+// TestAlerts sends a test message from this master to each of its channels.
+func (m *Role) TestAlerts(ctx context.Context) []cluster.AlertTest { return m.alerts.Test(ctx) }
