@@ -6,7 +6,7 @@ import (
 	"weedd/cluster"
 )
 
-const bucketOverdue problemType = "bucket-overdue" // cluster.BucketOverdue
+const bucketOverdue problemType = cluster.BucketOverdue
 
 // overdueProblems warns of each listed bucket that has not got the upload that it expects.
 func overdueProblems(u cluster.S3Usage) (problems []cluster.ViewProblem) {
@@ -15,6 +15,7 @@ func overdueProblems(u cluster.S3Usage) (problems []cluster.ViewProblem) {
 			continue
 		}
 		p := warnProblem(bucketOverdue, "%s", describeOverdue(e))
+		p.About = e.Bucket
 		problems = append(problems, withFirstStep(p, "read the log of the job that writes to it, and run that job; "+
 			"if it has been retired, run weedd s3 bucket set %s --expect-every 0", e.Bucket))
 	}

@@ -20,7 +20,7 @@ func TestAnOverdueBucketNamesWhoWroteLast(t *testing.T) {
 	} {
 		e.Bucket, e.Overdue = "db", true
 		problems := overdueProblems(cluster.S3Usage{Overdue: 1, Expected: []cluster.S3Expected{e}})
-		if len(problems) != 1 || problems[0].What != "bucket db expects an "+want {
+		if len(problems) != 1 || problems[0].About != "db" || problems[0].What != "bucket db expects an "+want {
 			t.Errorf("want %s, got %+v", want, problems)
 		}
 	}
