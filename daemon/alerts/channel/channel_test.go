@@ -179,7 +179,8 @@ func relay(conn net.Conn, secure *tls.Config, offersTLS bool) string {
 	}
 	for reply := "220 relay"; ; {
 		word, _, _ := strings.Cut(strings.TrimSpace(ask(reply)), " ")
-		switch reply = "250 ok"; word {
+		reply = "250 ok"
+		switch word {
 		case "", "QUIT": // it hangs up without a goodbye
 			return heard.String()
 		case "EHLO":
