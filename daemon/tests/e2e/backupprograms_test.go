@@ -274,7 +274,7 @@ func (m *backupMachine) surviveIntruder() {
 		must(stolen.request("DELETE", path, nil))(m.T)
 	}
 
-	m.onMaster(strings.Replace(m.blocks("After an intruder has deleted the backups")[0], "2026-01-31 14:30", before.Format(time.RFC3339), 1))
+	m.onMaster(strings.Replace(m.blocks("After an intruder has deleted the backups")[0], "2026-01-31 14:30:00", before.Format(time.RFC3339), 1))
 	if _, err := stolen.request("GET", "/"+m.bucket, nil); err == nil {
 		m.Error("the stolen secret still works")
 	}
