@@ -55,7 +55,7 @@ func (h *Handlers) Create(w http.ResponseWriter, r *s3request.Request) error {
 	}
 	code := s3error.CodeOf(err)
 	if (code == s3error.BucketAlreadyExists || code == s3error.AccessDenied) && h.isShared(r) {
-		return s3error.New(s3error.BucketAlreadyOwnedByYou, "Bucket %q exists already, and you may write to it.", r.Bucket)
+		return s3error.New(s3error.BucketAlreadyOwnedByYou, "Bucket %q exists already.", r.Bucket)
 	}
 	if code == s3error.BucketAlreadyExists {
 		return s3error.New(code, "Bucket %q exists already. To use it with rclone, set no_check_bucket.", r.Bucket)
