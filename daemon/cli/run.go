@@ -250,11 +250,33 @@ func (p *process) checkData(cfg config.Config) (warning string, err error) {
 		}
 	}
 	isNew, _ := datadir.IsNew(os.Stat, cfg.Data) // the daemon reports a directory that it cannot use
+	if err := p.checkMounts(cfg, isNew); err != nil {
+		return "", command.UsageError("%w", err)
+	}
 	besideMinIO, err := datadir.CheckForMinIO(os.Stat, cfg.Data, isNew)
 	if err != nil {
 		return "", command.UsageError("%w", err)
 	}
 	return besideMinIO, nil
+}
+
+// checkMounts refuses a new node on a mount that cannot keep a store. One that lives there gets a warning, so that
+// its data can be moved.
+func (p *process) checkMounts(cfg config.Config, isNew bool) error {
+	dirs := []string{cfg.Data}
+	for _, disk := range cfg.Volume.Disks {
+		dirs = append(dirs, disk.Path)
+	}
+	for _, dir := range dirs {
+		err := datadir.CheckMount(dir)
+		if err != nil && isNew {
+			return err
+		}
+		if err != nil {
+			p.log.Warn("a directory is unfit", "why", err)
+		}
+	}
+	return nil
 }
 
 // reportEnd reports how the daemon ended. The end of the context, after a signal, is no

@@ -186,6 +186,8 @@ func checkFileSystems(f Facts, found *findings) {
 		switch kind := d.Kind; {
 		case kind == "tmpfs" || kind == "ramfs":
 			found.fail(fmt.Sprintf("%s is in memory (%s): its contents are lost when the host restarts", d.Path, kind), "use a directory on a disk")
+		case vfs.IsObjectStorage(kind):
+			found.fail(d.Path+" "+vfs.ObjectStorageRisk, vfs.ObjectStorageAdvice)
 		case kind == "overlay":
 			found.warn(fmt.Sprintf("%s is in the container's own file system: removing the container deletes the data", d.Path), "mount a directory of the host there")
 		case slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "9p"}, kind) || strings.HasPrefix(kind, "fuse.") && kind != "fuse.lxcfs":

@@ -130,6 +130,7 @@ func TestFindings(t *testing.T) {
 			f.Dirs[0].Pool, f.Dirs[1].Pool = "zfs:tank", "zfs:tank"
 		}, warn, "the same disk (/srv/2)", "disk of its own"},
 		"one file system twice": {disk(func(d *Dir) { d.Disks, d.Device = nil, 3 }), warn, "the same disk (/srv/2)", "disk of its own"},
+		"rclone mount":          {disk(func(d *Dir) { d.Kind = "fuse.rclone" }), fail, "remote storage", "a disk of this host"},
 		"disk in memory":        {disk(func(d *Dir) { d.Kind = "tmpfs" }), fail, "in memory", "on a disk"},
 		"disk of a container":   {disk(func(d *Dir) { d.Kind = "overlay" }), warn, "in the container", "mount"},
 		"disk far away":         {disk(func(d *Dir) { d.Kind = "nfs4" }), warn, "another machine", "disk of this host"},

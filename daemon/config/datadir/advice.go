@@ -54,6 +54,14 @@ func modesWarning(dir string, mount vfs.Mount, mode fs.FileMode) string {
 	return fmt.Sprintf("every user of this host can read the data and the secrets of keys in %s%s", dir, remedy)
 }
 
+// CheckMount returns an error if dir is on a mount that cannot keep a store.
+func CheckMount(dir string) error {
+	if vfs.IsObjectStorage(mountFor(dir).Kind) {
+		return fmt.Errorf("%s %s; %s", dir, vfs.ObjectStorageRisk, vfs.ObjectStorageAdvice)
+	}
+	return nil
+}
+
 // CheckPool returns warnings if dir is on a mergerfs whose options make writes fail while it shows room.
 func CheckPool(dir string) []string {
 	mount := mountFor(dir)

@@ -171,6 +171,7 @@ func TestOnlyABlankDiskOfItsOwnIsTaken(t *testing.T) {
 		{with(func(s *Sight) { s.Place.IsSystem = true }), "the system's disk", true},
 		{with(func(s *Sight) { s.Place.Devices = []string{"sd9", "sd2"} }), "same device as /2", true},
 		{with(func(s *Sight) { s.Place.Depth = 2 }), "no disk mounted", true},
+		{with(func(s *Sight) { s.Place.IsRemote = true }), "remote storage", false},
 		{with(func(s *Sight) { s.IsUsed = true }), "is not blank", false},
 		{with(func(s *Sight) { s.Other = "has the files of MinIO" }), "MinIO", false},
 		{with(func(s *Sight) { s.Trouble = cluster.DiskReadOnly }), "read-only", false},

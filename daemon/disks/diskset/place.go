@@ -15,6 +15,7 @@ type Place struct {
 	IsOpaque bool     // the kernel does not tell those disks, so it may share one unnoticed
 	Depth    int      // how many directories below the root of that file system it is
 	IsSystem bool     // that is the file system of /
+	IsRemote bool     // see vfs.IsObjectStorage
 }
 
 // PlaceOf returns the place of a path on this host.
@@ -25,6 +26,7 @@ func PlaceOf(path string) Place {
 	}
 	system, _ := vfs.MountOf("/")
 	p := Place{Devices: mount.Disks(), Depth: mount.Depth, IsSystem: mount.IsSameFileSystem(system)}
+	p.IsRemote = vfs.IsObjectStorage(mount.Kind)
 	if p.Devices == nil {
 		p.Devices, p.IsOpaque = []string{mount.ID()}, true
 	}
@@ -43,6 +45,8 @@ func CheckBlank(s Sight, others []Sight, isTrial bool) error {
 	switch {
 	case s.Trouble == cluster.DiskMissing:
 		return fmt.Errorf("%s does not exist; mount a disk there", s.Path)
+	case s.Place.IsRemote:
+		return fmt.Errorf("%s %s; %s", s.Path, vfs.ObjectStorageRisk, vfs.ObjectStorageAdvice)
 	case s.Trouble != "":
 		return fmt.Errorf("%s is %s: %s", s.Path, s.Trouble, s.Why)
 	case s.IsUsed:

@@ -18,6 +18,19 @@ var kindsWithoutModes = []string{"vfat", "msdos", "exfat", "ntfs", "ntfs3", "fus
 // IsReadOnly reports whether nothing on the mount can be changed, as for the secrets of a container.
 func (m Mount) IsReadOnly() bool { return slices.Contains(m.Options, "ro") }
 
+// kindsOfObjectStorage are the mounts that show remote objects as files.
+var kindsOfObjectStorage = []string{"fuse.rclone", "fuse.s3fs", "fuse.gcsfuse", "fuse.goofys", "fuse.geesefs"}
+
+// IsObjectStorage reports whether a file system of this Mount.Kind uploads whole files later, and so does not keep
+// what was synced.
+func IsObjectStorage(kind string) bool { return slices.Contains(kindsOfObjectStorage, kind) }
+
+// ObjectStorageRisk follows the path of a directory on such a mount.
+const ObjectStorageRisk = "is on a mount of remote storage, such as rclone mount, where a crash can destroy the store"
+
+// ObjectStorageAdvice is the remedy for ObjectStorageRisk.
+const ObjectStorageAdvice = "use a disk of this host, and send backups to that storage with weedd backup"
+
 // CheckPrivate returns an error, with the way to a mode such as 0600, if the group may write a file, or all may use it.
 func CheckPrivate(path string, info fs.FileInfo, mode fs.FileMode) error {
 	if info.Mode().Perm()&0o027 == 0 {
