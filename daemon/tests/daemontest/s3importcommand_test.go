@@ -21,9 +21,12 @@ type move struct {
 	credentials string
 }
 
-func newMove(t *testing.T, into *s3BackupHost) *move {
+func newMove(t *testing.T, into *s3BackupHost) *move { return newMoveFrom(t, into, "old") }
+
+// newMoveFrom is newMove with the name of the source's owner. The import takes "minio" for a sign of MinIO.
+func newMoveFrom(t *testing.T, into *s3BackupHost, owner string) *move {
 	m := &move{s3BackupHost: into, old: &s3BackupHost{backupHost: newBackupHost(t, into.c.Neighbor().Start(1, s3BackupSettings))}}
-	m.old.key = m.old.c.AddS3Key("old")
+	m.old.key = m.old.c.AddS3Key(owner)
 	m.credentials = m.operatorsFile(fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", m.old.key.AccessKey, m.old.key.Secret))
 	m.old.s3("PUT", "/vault", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 	m.old.s3("PUT", "/vault/deed", "a deed", "X-Amz-Object-Lock-Mode", "COMPLIANCE", "X-Amz-Object-Lock-Retain-Until-Date", "2040-01-01T00:00:00Z")
@@ -65,6 +68,17 @@ func (m *move) wantStatus(method, target string, want int) {
 	if status, answer, err := m.node().S3(m.key, method, target, nil); status != want {
 		m.t.Fatalf("%s %s: %d %s %v, want %d", method, target, status, answer, err, want)
 	}
+}
+
+func TestAMoveFromMinIOIsCalledDoneOnlyAfterASearchForHiddenKeys(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		m := newMoveFrom(t, newS3BackupHost(t, 1), "minio")
+		m.imports(2, "logs --finish", "without the objects that MinIO may hide")
+		if report := m.imports(0, "logs --finish --yes", "may hide further objects", "Also search a drive"); strings.Contains(report, "is done") {
+			t.Errorf("the verdict promises too much:\n%s", report)
+		}
+		m.imports(0, "vault --finish --yes --keys "+m.operatorsFile(""), "The move is done")
+	})
 }
 
 func TestAnImportFollowsItsSourceAndFinishesOnlyOnceThatIsStill(t *testing.T) {

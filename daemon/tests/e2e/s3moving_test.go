@@ -297,6 +297,10 @@ func (m *moving) follow() {
 		return nil
 	})
 
+	if m.source == "MinIO" { // the search has found nothing
+		m.run(0, "touch hidden-keys.txt")
+		finish += " --keys hidden-keys.txt"
+	}
 	m.answerYes(finish)
 	m.Log(m.run(0, "cat report.txt", "The move is done", "invoices: finished at"))
 	m.run(0, compare+" --details", "No check has found a difference", "held: no new access")

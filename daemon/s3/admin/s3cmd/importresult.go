@@ -46,11 +46,16 @@ func (r *importRun) verdict() string {
 		return "No check has found a difference."
 	case r.abort:
 		return "The import is undone."
+	case r.finish && r.mayMissHiddenKeys():
+		return "The buckets take writes, and have all that MinIO lists. But it may hide further objects, so keep its drives."
 	case r.finish:
 		return "The move is done, and the buckets take writes."
 	}
 	return "The copy is made, but the move is not done yet."
 }
+
+// mayMissHiddenKeys reports whether nobody has given the result of a search for the keys that MinIO does not list.
+func (r *importRun) mayMissHiddenKeys() bool { return r.IsMinIO() && r.Keys == nil }
 
 // totals counts the buckets, their versions, the checks and the warnings about access.
 func (r *importReport) totals() string {

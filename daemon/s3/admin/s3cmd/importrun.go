@@ -321,6 +321,8 @@ func (r *importRun) askAndFinish(ctx context.Context) error {
 			action += ", without " + volume.Count(keyless, "version") + " whose --customer-key is missing"
 		case r.report.failedChecks() != nil:
 			action += ", although a check differs"
+		case r.mayMissHiddenKeys():
+			action += ", without the objects that MinIO may hide (see --keys)"
 		}
 		if command.Consent(r.cmd, false, action) != nil {
 			return command.UsageError("no bucket was finished; to %s, answer yes at a terminal, or add --yes", action)
@@ -399,7 +401,7 @@ func (r *importRun) updateReport() {
 func (r *importRun) nextStep() string {
 	isFinished := func(b *s3import.Bucket) bool { return b.State == s3import.Finished }
 	if r.finish && !r.asIs && len(r.Pending()) == 0 && slices.ContainsFunc(r.Buckets, isFinished) {
-		return "\nPoint the applications at weedd, and take a backup. Before you remove the old server, check that weedd status says healthy, and run this command with --compare in place of --finish.\n"
+		return r.adviceAfterFinish()
 	}
 	var spared []string
 	for _, b := range r.Pending() {
@@ -426,6 +428,16 @@ func (r *importRun) nextStep() string {
 	}
 	return fmt.Sprintf("\nThe buckets take no writes yet. --compare checks them now. Then stop the applications that write to the source, and finish. That will take about %v:\n  %s\n",
 		r.LastPass(), r.commandFor(r.Names, "--finish"))
+}
+
+func (r *importRun) adviceAfterFinish() string {
+	advice := "\nPoint the applications at weedd, and take a backup. Before you remove the old server, " +
+		"check that weedd status says healthy, and run this command with --compare in place of --finish.\n"
+	if r.mayMissHiddenKeys() {
+		advice += "Also search a drive of MinIO as IMPORT.md says under \"Keys that the source does not list\", " +
+			"and copy what you find with an S3 client.\n"
+	}
+	return advice
 }
 
 // adviceForSpared names only the first buckets, since a command without names would concern all.
