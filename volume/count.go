@@ -10,7 +10,8 @@ func Count[T int | int64 | uint64](n T, noun string) string {
 	switch {
 	case n == 1:
 		return fmt.Sprint(n, " ", noun)
-	case strings.HasSuffix(noun, "y") && !strings.HasSuffix(noun, "ey"): // copy, but not key
+	case strings.HasSuffix(noun, "ey"), strings.HasSuffix(noun, "ay"): // key, day
+	case strings.HasSuffix(noun, "y"):
 		return fmt.Sprint(n, " ", strings.TrimSuffix(noun, "y"), "ies")
 	}
 	return fmt.Sprint(n, " ", noun, "s")
