@@ -32,7 +32,9 @@ var layers = []layer{
 		"daemon/s3/access/manage", "daemon/s3/minio/miniopolicy",
 	}},
 	{name: "messages to the owner", packages: []string{"daemon/alerts/channel", "daemon/alerts"}},
-	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
+	{name: "decisions", packages: []string{
+		"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock", "cluster/history",
+	}},
 	{name: "parts of the engine", packages: []string{
 		"volume/store/format", "volume/store/index", "volume/store/reader", "volume/store/snapshot", "volume/store/ledger",
 		"volume/store/volumedir", "volume/store/foreign", "volume/store/offline", "volume/store/logstream",

@@ -1,0 +1,127 @@
+package history
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	week = 7 * Day
+
+	// The growth is one that the store has reached in growingWeeks of the last comparedWeeks. An import of up to a
+	// week falls into only two of them.
+	comparedWeeks = 4
+	growingWeeks  = 3
+
+	// The warning begins when fewer than warnDays were left for all of warnAfter, so a month ahead. It ends only
+	// when calmDays are left, since each beginning and end sends the owner a message.
+	warnDays  = 33
+	warnAfter = 3 * Day
+	calmDays  = 60
+)
+
+// Forecast says how fast a store fills. The zero value is that of a store with too few points.
+//
+// It follows the stored bytes, since the usable space also changes with each disk that comes or goes.
+type Forecast struct {
+	IsKnown bool
+	PerDay  float64 // bytes by which the store grows; 0 if it does not
+
+	last    Point     // the latest one that has counted
+	peak    int64     // the most bytes in the week up to it
+	swing   int64     // between the most and the fewest bytes in the week before
+	lowFrom time.Time // since when fewer than warnDays are left; zero if more are
+	warns   bool
+}
+
+// Forecast goes through all points. So masters with the same points agree, whenever they have started.
+func (ps Points) Forecast() (f Forecast) {
+	for i := range ps {
+		f = f.next(ps[:i+1])
+	}
+	return f
+}
+
+// next returns the forecast after one more point, the last of ps. It stays as it is while too little is known.
+func (f Forecast) next(ps Points) Forecast {
+	p := ps[len(ps)-1]
+	peaks, lows := weeklyLevels(ps)
+	if p.Usable == Unknown || len(peaks) <= growingWeeks {
+		return f
+	}
+	f.IsKnown, f.last = true, p
+	f.PerDay = min(dailyRise(peaks), dailyRise(lows)) // either alone may rise by chance in the week beside an import
+	f.peak, f.swing = peaks[0].bytes, peaks[1].bytes-lows[1].bytes
+	days := f.DaysLeft(p)
+	switch {
+	case days >= warnDays:
+		f.lowFrom = time.Time{}
+		f.warns = f.warns && days < calmDays
+	case f.lowFrom.IsZero():
+		f.lowFrom = p.At
+	case p.At.Sub(f.lowFrom) >= warnAfter:
+		f.warns = true
+	}
+	return f
+}
+
+// Never is the most days that DaysLeft returns.
+const Never = 10 * 365
+
+// DaysLeft returns when a store with the present figures will be full.
+func (f Forecast) DaysLeft(present Point) int {
+	if f.PerDay == 0 {
+		return Never
+	}
+	if present.Usable == Unknown {
+		present = f.last
+	}
+	// What a regular prune has freed is needed again within the week. What was deleted beyond that is room.
+	pruned := min(max(f.peak-present.Bytes, 0), f.swing)
+	room := max(present.Usable-pruned, 0)
+	return int(min(float64(room)/f.PerDay, Never))
+}
+
+// Warns reports whether a store with the present figures will be full soon. They can only end the warning, so that a
+// new disk or a deletion shows before the next point.
+func (f Forecast) Warns(present Point) bool { return f.warns && f.DaysLeft(present) < calmDays }
+
+// level is an amount of stored bytes at a time.
+type level struct {
+	bytes int64
+	at    time.Time
+}
+
+// weeklyLevels returns the peaks and the low points of the weeks that are compared, the latest first. It passes over
+// weeks without points. A peak counts for the end of its week and a low point for the beginning, whenever a prune runs.
+func weeklyLevels(ps Points) (peaks, lows []level) {
+	end, lastAgo := ps[len(ps)-1].At, -1
+	for _, p := range slices.Backward(ps) {
+		if ago := int(end.Sub(p.At) / week); ago != lastAgo {
+			if len(peaks) > comparedWeeks {
+				break
+			}
+			lastAgo = ago
+			peaks, lows = append(peaks, level{p.Bytes, p.At}), append(lows, level{p.Bytes, p.At})
+		}
+		peak, low := &peaks[len(peaks)-1], &lows[len(lows)-1]
+		peak.bytes = max(peak.bytes, p.Bytes)
+		low.bytes, low.at = min(low.bytes, p.Bytes), p.At
+	}
+	return peaks, lows
+}
+
+// dailyRise returns by how much weekly levels usually rise in a day; 0 if they do not.
+func dailyRise(levels []level) float64 {
+	perDay := func(later, earlier level) float64 {
+		return float64(later.bytes-earlier.bytes) / (later.at.Sub(earlier.at).Hours() / 24)
+	}
+	var rates []float64
+	for i := range len(levels) - 1 {
+		rates = append(rates, perDay(levels[i], levels[i+1]))
+	}
+	slices.Sort(rates)
+	usual := rates[len(rates)-growingWeeks]
+	overall := perDay(levels[0], levels[len(levels)-1]) // the lower one with a monthly prune
+	return max(min(usual, overall), 0)
+}
