@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"weedd/cluster"
+	"weedd/cluster/history"
 	"weedd/cluster/master"
 	"weedd/cluster/placement"
 	"weedd/volume"
@@ -88,6 +89,9 @@ type Options struct {
 	History       *web.TrafficHistory // records the requests of clients; may be nil
 	// Traffic returns the recent requests of clients to all nodes, within 200 ms.
 	Traffic func(ctx context.Context, last time.Duration) cluster.Traffic
+	// Past returns the hourly figures of the store, and Forecast what follows from them. Both are nil, or neither.
+	Past     func() history.Points
+	Forecast func() history.Forecast
 	// DialFiles connects to volume.Node.Internal for HTTP, to ask for the metadata of a file. If
 	// nil, volume.Node.URL is asked.
 	DialFiles func(ctx context.Context, addr string) (net.Conn, error)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/history"
 	"weedd/cluster/summary"
 	"weedd/volume"
 	"weedd/volume/web"
@@ -67,6 +68,7 @@ type pageData struct {
 	Shown, Folded     []pageNode // Nodes in two parts
 	Listed            pageList
 	Traffic           *pageTraffic // nil if not known
+	History           *pageHistory // nil if this master keeps none
 	Events            []pageEvent  // newest first
 	Earlier           []pageEvent  // those before Events
 	File              *pageFile    // the file that was looked up; nil for none
@@ -131,6 +133,9 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 		d.Events, d.Earlier = d.Events[:pageUnfoldedEvents], d.Events[pageUnfoldedEvents:]
 	}
 	d.prepareView()
+	if a.opts.Past != nil {
+		d.History = drawHistory(a.opts.Past(), a.opts.Forecast(), history.PointOf(&v))
+	}
 	return pageTemplate.Send(w, r, http.StatusOK, d)
 }
 
