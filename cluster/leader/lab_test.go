@@ -17,6 +17,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/history"
 	"weedd/cluster/leader"
 	"weedd/cluster/placement"
 	"weedd/volume"
@@ -119,6 +120,7 @@ type lab struct {
 
 	masters       []cluster.ViewMaster
 	backup        cluster.ViewBackup
+	forecast      history.Forecast
 	s3            *cluster.ViewS3
 	hostDisks     *cluster.HostDisks
 	wrongKeyHosts []string      // that the leader hears itself
@@ -176,6 +178,7 @@ func (l *lab) options() leader.Options {
 		S3:            func() *cluster.ViewS3 { l.mu.Lock(); defer l.mu.Unlock(); return l.s3 },
 		Disks:         func() *cluster.HostDisks { l.mu.Lock(); defer l.mu.Unlock(); return l.hostDisks },
 		Backup:        func() *cluster.ViewBackup { l.mu.Lock(); defer l.mu.Unlock(); return new(l.backup) },
+		Forecast:      func() history.Forecast { l.mu.Lock(); defer l.mu.Unlock(); return l.forecast },
 		Successor: func(id volume.NodeID) volume.NodeID {
 			next, _ := l.successors.LoadOrStore(id, volume.NodeID(""))
 			return next.(volume.NodeID)

@@ -21,6 +21,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/history"
 	"weedd/cluster/placement"
 	"weedd/volume"
 	"weedd/volume/base/progress"
@@ -107,6 +108,8 @@ type Options struct {
 	Backup func() *cluster.ViewBackup
 	// AlertProblems returns the problems of the channels to the owner. It may be nil.
 	AlertProblems func() []cluster.ViewProblem
+	// Forecast says how fast the store fills, and must not wait. It may be nil.
+	Forecast func() history.Forecast
 	// S3 fills in that part of View, and must not wait.
 	S3 func() *cluster.ViewS3
 	// Disks fills in that part of View, and must not wait.

@@ -10,6 +10,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/history"
 	"weedd/cluster/leader"
 	"weedd/volume"
 )
@@ -226,6 +227,19 @@ var nodeCases = []problemCase{
 		}
 		l.reports("b", func(r *volume.Report) { r.Disks[0].Full, r.Disks[0].Fenced = true, "no room" })
 		return l, func() { l.disks(10_000, "a") }
+	}},
+	{is: "full-soon", says: "days: it grows by 1000 B a day; delete files", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.disks(40_000, "a")
+		var past history.Points
+		for day := range int64(40) {
+			at := time.Now().AddDate(0, 0, int(day)-40)
+			past = append(past, history.Point{At: at, Bytes: 1000 * day, Usable: 1000 * (60 - day)})
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.forecast = past.Forecast()
+		return l, func() { l.disks(200_000, "a") }
 	}},
 	{is: "uploads-refused", when: "with full disks", says: "free space", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")

@@ -7,12 +7,16 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/history"
 	"weedd/cluster/placement"
 	"weedd/cluster/summary"
 	"weedd/volume"
 )
 
-const nearlyFull problemType = "nearly-full"
+const (
+	nearlyFull problemType = "nearly-full"
+	fullSoon   problemType = "full-soon"
+)
 
 // spaceState is what the last survey has found out about garbage and shards.
 type spaceState struct {
@@ -167,6 +171,21 @@ func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
 	p := warnProblem(nearlyFull, "the store is nearly full: uploads will be refused after about %s more",
 		cluster.Bytes(v.Space.Usable))
 	return []cluster.ViewProblem{withFirstStep(p, deleteAdvice+"; or add a disk")}
+}
+
+// fullSoonProblems warns about a month before the store is full. It stays beside other problems of space and of
+// disks, so that it does not come and go with them.
+func (t *term) fullSoonProblems(v *cluster.View) []cluster.ViewProblem {
+	if t.opt.Forecast == nil {
+		return nil
+	}
+	forecast, present := t.opt.Forecast(), history.PointOf(v)
+	if !forecast.Warns(present) {
+		return nil
+	}
+	p := warnProblem(fullSoon, "the store will be full in about %s: it grows by %s a day",
+		volume.Count(max(forecast.DaysLeft(present), 1), "day"), cluster.Bytes(int64(forecast.PerDay)))
+	return []cluster.ViewProblem{withFirstStep(p, deleteAdvice+"; or add a disk or a volume server")}
 }
 
 func isDrained(v *cluster.View, node volume.NodeID) bool {

@@ -147,6 +147,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		takeoverProblems(cat, observed, members, &v),
 		loneWriteProblems(members, troubled, &v),
 		noRoom,
+		t.fullSoonProblems(&v),
 		shortfallProblems(&v, worstLosses),
 		t.clusterProblems(troubled, &adv),
 		t.floating.problems(v.Floating, now),

@@ -11,6 +11,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/history"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
 	"weedd/volume"
@@ -151,6 +152,12 @@ func (c *Client) HoldRing(ctx context.Context, m cluster.Node, held ring.Held) (
 func (c *Client) Notes(ctx context.Context, m cluster.Node, req cluster.NotesRequest) (cluster.Notes, error) {
 	notes, err := askMaster(ctx, c, leaderInfoOf(m), attemptTimeout, methodNotes, req)
 	return notes, describe(err, "ask master %s for its events", m.ID)
+}
+
+// History asks another master for its hourly figures. The error is peercall.ErrUnknownCall if its build has none.
+func (c *Client) History(ctx context.Context, m cluster.Node) (history.Points, error) {
+	points, err := askMaster(ctx, c, leaderInfoOf(m), attemptTimeout, methodHistory, empty{})
+	return points, describe(err, "ask master %s for its history", m.ID)
 }
 
 // Promise asks one master for its promise to a genesis proposal.

@@ -16,6 +16,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/history"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
 	"weedd/volume"
@@ -42,6 +43,7 @@ const (
 	methodClients          peercall.Method[clientsRequest, clientsResponse]               = service + "/Clients"
 	methodHoldRing         peercall.Method[ring.Held, ring.Held]                          = service + "/HoldRing"
 	methodNotes            peercall.Method[cluster.NotesRequest, cluster.Notes]           = service + "/Notes"
+	methodHistory          peercall.Method[empty, history.Points]                         = service + "/History"
 	methodWhoLeads         peercall.Method[empty, LeaderInfo]                             = service + "/WhoLeads"
 	methodPromise          peercall.Method[promiseRequest, empty]                         = service + "/Promise"
 
@@ -97,6 +99,8 @@ type Service interface {
 	HoldRing(ctx context.Context, told ring.Held) (ring.Held, error)
 	// Notes returns what this master has noted about events in the cluster.
 	Notes(ctx context.Context, ask cluster.NotesRequest) (cluster.Notes, error)
+	// History returns the hourly figures that this master has.
+	History() history.Points
 	// WhoLeads returns the leader as this master knows it; the zero value for none.
 	WhoLeads() LeaderInfo
 	// Promise answers a genesis proposal (rule R2). This package does not read the proposal.

@@ -22,6 +22,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/history"
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
@@ -193,6 +194,8 @@ func (m *fakeMaster) Clients(ctx context.Context, kind, group string) ([]ring.Cl
 }
 
 func (m *fakeMaster) HoldRing(_ context.Context, told ring.Held) (ring.Held, error) { return told, nil }
+
+func (m *fakeMaster) History() history.Points { return nil }
 
 func (m *fakeMaster) Notes(context.Context, cluster.NotesRequest) (cluster.Notes, error) {
 	return cluster.Notes{}, nil

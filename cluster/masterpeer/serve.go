@@ -9,6 +9,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/history"
 	"weedd/cluster/placement"
 	"weedd/volume"
 	"weedd/volume/base/peercall"
@@ -57,6 +58,9 @@ func Register(srv *grpc.Server, svc Service) {
 		methodHandler(svc, methodPace, Service.Pace),
 		methodHandler(svc, methodHoldRing, Service.HoldRing),
 		methodHandler(svc, methodNotes, Service.Notes),
+		methodHandler(svc, methodHistory, func(s Service, _ context.Context, _ empty) (history.Points, error) {
+			return s.History(), nil
+		}),
 		methodHandler(svc, methodWhoLeads, func(s Service, _ context.Context, _ empty) (LeaderInfo, error) {
 			return s.WhoLeads(), nil
 		}),

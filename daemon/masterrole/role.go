@@ -16,6 +16,7 @@
 //	succession.go    which new node is the same host as one that is gone
 //	lastbackup.go    the time and the place of the last good backup
 //	backupproof.go   what the last backup knew of damage in its place
+//	history.go       the hourly figures of the store
 package masterrole
 
 import (
@@ -115,6 +116,7 @@ type Role struct {
 	foreign *foreignNodes
 	seen    *seenNodes
 	backup  *lastBackup
+	history *keptHistory
 	genesis atomic.Pointer[consensus.Genesis] // nil until genesis is open, but raft may ask earlier
 
 	remoteDisks atomic.Pointer[cluster.HostDisks] // see learnDisks
@@ -122,6 +124,7 @@ type Role struct {
 	// These are set by Start.
 	client   *masterpeer.Client
 	viewS3   func() *cluster.ViewS3
+	traffic  func(context.Context, time.Duration) cluster.Traffic
 	askDisks func(context.Context, cluster.Node) (cluster.HostDisks, error)
 	leader   *leader.Leader
 	master   *master.Master
@@ -146,6 +149,7 @@ func Open(o Options) (*Role, error) {
 	m := &Role{opts: o, self: o.Dir.Node(), dir: o.Dir, clock: o.Clock, mesh: o.Mesh}
 	m.events = events.Open(events.Options{FS: o.FS, Path: filepath.Join(o.Config.Data, datadir.EventsFile), Log: o.Log})
 	m.backup = openLastBackup(o.Dir, o.Clock.Now, o.Log)
+	m.history = openHistory(o.Dir, o.Clock.Now, o.Log)
 	if err := m.openRaft(); err != nil {
 		return nil, errors.Join(err, m.events.Close())
 	}
@@ -226,6 +230,7 @@ func (m *Role) openGenesis() error {
 func (m *Role) Start(s Services) http.Handler {
 	cfg := m.opts.Config
 	m.client, m.viewS3, m.askDisks = s.Client, s.ViewS3, s.AskDisks
+	m.traffic = s.API.Traffic
 	m.live.Store(&cfg.Master)
 	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
 	m.alertSettings.Store(&cfg.Alerts)
@@ -237,6 +242,7 @@ func (m *Role) Start(s Services) http.Handler {
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), GarbageMayWait: !cfg.Master.HasGarbageThreshold(), Collections: cfg.Master.Collections, DefaultReplication: cfg.Master.DefaultReplication, AdmitsAnyNode: cfg.AdmitsAnyNode(),
 		WhyBalancePaused: m.whyBalancePaused, Coding: m.codeSettings, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts, Backup: m.backup.view, S3: s.ViewS3, Disks: m.viewDisks, DataToName: m.dataToName(), IsVacant: s.IsVacant, OwnDisks: m.opts.OwnDisks,
 		AlertProblems: m.alerts.Problems,
+		Forecast:      m.history.lastForecast,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: [4]int{writable, writable, writable, writable}, NoAdopt: !cfg.Master.Adopt},
 	})
@@ -265,6 +271,7 @@ func (m *Role) newAPI(o masterhttp.Options) *masterhttp.API {
 	o.DefaultReplication, o.GarbageThreshold, o.VolumeLimit = cfg.Master.DefaultReplication, float64(cfg.Master.GarbageThreshold), int64(cfg.Master.VolumeSizeLimit)
 	o.Origins, o.TLS, o.NoFiles = cfg.Access.Origins, cfg.TLS.Cert != "", !cfg.Master.Files
 	o.FileLimit, o.HeldRequests = int64(cfg.Limits.FileSize), cfg.Limits.HeldRequests
+	o.Past, o.Forecast = m.history.recent, m.history.lastForecast
 	return masterhttp.New(o)
 }
 
@@ -286,6 +293,7 @@ func (m *Role) Run(ctx context.Context) error {
 	loops.Go(func() { m.learnEvents(ctx) })
 	loops.Go(func() { m.learnDisks(ctx) })
 	loops.Go(func() { m.alerts.Run(ctx) })
+	loops.Go(func() { m.keepHistory(ctx) })
 	loops.Go(func() { m.rememberForeign(ctx) })
 	loops.Go(func() { m.seen.follow(ctx, m.mesh) })
 	loops.Wait()

@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/consensus"
+	"weedd/cluster/history"
 	"weedd/cluster/leader"
 	"weedd/cluster/master"
 	"weedd/cluster/masterhttp"
@@ -106,6 +107,8 @@ func (s service) Notes(_ context.Context, req cluster.NotesRequest) (cluster.Not
 	s.m.backup.raiseProof(req.BackupProof)
 	return s.m.events.NotesSince(req), nil
 }
+
+func (s service) History() history.Points { return s.m.history.recent() }
 
 func (s service) WhoLeads() masterpeer.LeaderInfo { return s.m.LeaderHint() }
 

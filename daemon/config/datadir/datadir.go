@@ -36,6 +36,7 @@ const (
 	BackupKeysFile  = "backed-up-with" // that time again, and the encryption keys that the backup needs
 	BackupByFile    = "backed-up-by"   // that time again, and the latest format that the backup's command knows
 	BackupProofFile = "backup-proof"   // what the last backup knew of the data in its place
+	HistoryFile     = "history"        // hourly figures of the store, kept by masters
 	lockFile        = "lock"
 )
 
