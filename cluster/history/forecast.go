@@ -13,12 +13,14 @@ const (
 	comparedWeeks = 4
 	growingWeeks  = 3
 
-	// The warning begins when fewer than warnDays were left for all of warnAfter, so a month ahead. It ends only
-	// when calmDays are left, since each beginning and end sends the owner a message.
+	// The warning begins when fewer than warnDays were left for all of warnAfter, so a month ahead.
 	warnDays  = 33
 	warnAfter = 3 * Day
-	calmDays  = 60
 )
+
+// CalmDays is how many days must be left to end the warning. It is far above warnDays, since each beginning and each
+// end sends the owner a message.
+const CalmDays = 60
 
 // Forecast says how fast a store fills. The zero value is that of a store with too few points.
 //
@@ -56,7 +58,7 @@ func (f Forecast) next(ps Points) Forecast {
 	switch {
 	case days >= warnDays:
 		f.lowFrom = time.Time{}
-		f.warns = f.warns && days < calmDays
+		f.warns = f.warns && days < CalmDays
 	case f.lowFrom.IsZero():
 		f.lowFrom = p.At
 	case p.At.Sub(f.lowFrom) >= warnAfter:
@@ -84,7 +86,7 @@ func (f Forecast) DaysLeft(present Point) int {
 
 // Warns reports whether a store with the present figures will be full soon. They can only end the warning, so that a
 // new disk or a deletion shows before the next point.
-func (f Forecast) Warns(present Point) bool { return f.warns && f.DaysLeft(present) < calmDays }
+func (f Forecast) Warns(present Point) bool { return f.warns && f.DaysLeft(present) < CalmDays }
 
 // level is an amount of stored bytes at a time.
 type level struct {

@@ -228,7 +228,7 @@ var nodeCases = []problemCase{
 		l.reports("b", func(r *volume.Report) { r.Disks[0].Full, r.Disks[0].Fenced = true, "no room" })
 		return l, func() { l.disks(10_000, "a") }
 	}},
-	{is: "full-soon", says: "days: it grows by 1000 B a day; delete files", cause: func(t *testing.T) (*lab, func()) {
+	{is: "full-soon", says: "days: it grows by 1000 B a day; make room", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.disks(40_000, "a")
 		var past history.Points

@@ -185,7 +185,8 @@ func (t *term) fullSoonProblems(v *cluster.View) []cluster.ViewProblem {
 	}
 	p := warnProblem(fullSoon, "the store will be full in about %s: it grows by %s a day",
 		volume.Count(max(forecast.DaysLeft(present), 1), "day"), cluster.Bytes(int64(forecast.PerDay)))
-	return []cluster.ViewProblem{withFirstStep(p, deleteAdvice+"; or add a disk or a volume server")}
+	p = withFirstStep(p, "make room for %d days: %s; or add a disk or a volume server", history.CalmDays, deleteAdvice)
+	return []cluster.ViewProblem{p}
 }
 
 func isDrained(v *cluster.View, node volume.NodeID) bool {
