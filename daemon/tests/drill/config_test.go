@@ -72,6 +72,9 @@ func (h *host) configure() config.Config {
 	add("roles = [%s]\ncluster_key = %q", strings.Join(roles, ", "), filepath.Join(w.dir, "cluster.key"))
 	add("[gossip]\njoin = [%s]", strings.Join(join, ", "))
 	add("[limits]\nfile_size = \"%dB\"\nstop = %q\nlane = %t", s.blobSize(), stopLimit, h.reloads%2 == 0)
+	if w.inbox != nil {
+		add("[alerts]\nto = [%q]", string(w.inbox.Channel()))
+	}
 	add("[access]")
 	if s.secrets {
 		add("proxies = [%q]", clientIP)

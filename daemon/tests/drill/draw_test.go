@@ -30,14 +30,37 @@ var themes = []theme{
 // draw returns the story of a seed.
 func draw(seed uint64) story {
 	if seed >= firstMachineSeed {
-		return useLongBlobs(seed, addSlowDisks(seed-firstMachineSeed, fillMachine(seed, drawMachine(seed))))
+		s := addSlowDisks(seed-firstMachineSeed, fillMachine(seed, drawMachine(seed)))
+		return addNeglect(seed-firstMachineSeed, useLongBlobs(seed, s))
 	}
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
 	s = addSmallDisks(seed, addTeamSteps(seed, addS3(seed, s)))
 	s = limitOpenFiles(seed, addPairs(seed, addTargets(seed, addEncryption(seed, addAddresses(seed, s)))))
 	s = useDefaultGrowth(seed, addSecretChanges(seed, addRotations(seed, addSiteLosses(seed, addBackupDamage(seed, addKeyLoss(seed, s))))))
-	return useLongBlobs(seed, addSlowDisks(seed, addCustomerKeys(seed, s)))
+	return addNeglect(seed, useLongBlobs(seed, addSlowDisks(seed, addCustomerKeys(seed, s))))
+}
+
+// firstNeglectSeed is the first seed that may leave its faults alone for long enough to be told.
+const firstNeglectSeed = 1_799_200_000_000
+
+// addNeglect ends a third of those stories with that, if a host or a disk stays away in their last chapter.
+func addNeglect(seed uint64, s story) story {
+	staysAway := false
+	for _, next := range s.steps {
+		switch next.verb {
+		case "await-whole", "recover-by-advice":
+			staysAway = false
+		case "lose-host", "lose-disk", "unmount-disk":
+			staysAway = true
+		default:
+			staysAway = staysAway || next.lasts == time.Hour && verbNamed(next.verb).cause&^(operated|stopped) != 0
+		}
+	}
+	if seed >= firstNeglectSeed && seed%3 == 1 && staysAway {
+		s.steps = append(s.steps, step{verb: "neglect", after: time.Second, lasts: 8 * time.Minute})
+	}
+	return s
 }
 
 // firstHardDiskSeed is the first seed that may draw slow disks everywhere, or a machine that survives two.

@@ -156,6 +156,7 @@ var verbs = []verb{
 
 	{"snapshot", 0, 0, takeSnapshot},
 	{"inspect", 0, 0, inspect},
+	{"neglect", 0, 0, neglect},
 	{"recover-by-advice", 0, 0, func(w *world, _ *host, s step) { w.recoverAndCheck(s.pick) }},
 }
 

@@ -14,12 +14,15 @@ const disaster = damaged | restored | stateLost
 // entriesDropped is logged by a master whose metadata has entries that a restored leader lacks.
 var entriesDropped = slices.Concat(warnings.MetadataLost, []string{"this master's metadata of S3 has stopped"})
 
+// inboxUnreached is logged by a master that is frozen while a message is due.
+var inboxUnreached = []string{"a message to the owner cannot be sent"}
+
 // explainedBy has the warnings and errors that each cause explains. Every other one fails the story.
 var explainedBy = map[cause][]string{
 	operated:     warnings.Operated,
 	stopped:      warnings.Stopped,
 	died:         warnings.Died,
-	partitioned:  warnings.Partitioned,
+	partitioned:  slices.Concat(warnings.Partitioned, inboxUnreached),
 	diskTrouble:  slices.Concat(warnings.DiskTrouble, warnings.RecordDamaged), // what a backup cannot read is repaired
 	damaged:      warnings.Damaged,
 	restored:     slices.Concat(warnings.Restored, entriesDropped),

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/alerts/alertstest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume/base/vnet/faultnet"
 )
@@ -40,6 +41,8 @@ type world struct {
 	site       *site    // nil without a second site
 	machine    *machine // nil unless the hosts are its disks
 	prefix     string   // of the hosts' names, at the second site or in a cluster that a backup is restored into
+
+	inbox *alertstest.Inbox // the owner's; nil in those other clusters
 
 	addresses atomic.Pointer[addresses]
 	lastIP    byte
@@ -138,6 +141,7 @@ func play(t *testing.T, s story, dir string) {
 		w.journal.log.Expect("data directory is full", "could not create a volume")
 	}
 	w.mayUseS3 = s.usesS3()
+	w.openInbox()
 	w.found()
 	empty := w.measure()
 	if s.shape.site != "" {
@@ -169,6 +173,7 @@ func play(t *testing.T, s story, dir string) {
 	w.clients.pause()
 	w.checkListing()
 	w.checkRest(empty)
+	w.checkRestartsAreNotTold(s.steps)
 	w.close()
 }
 
@@ -215,6 +220,7 @@ func (w *world) awaitFounding() {
 func (w *world) close() {
 	w.checkLog()
 	w.killAll()
+	w.inbox.Close()
 	time.Sleep(time.Minute) // memberlist does not wait for its last probes
 }
 
