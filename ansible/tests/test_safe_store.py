@@ -84,6 +84,30 @@ class HostDisks(Case):
         self.assertIn("This store has other hosts", run.output)
 
 
+class Alerts(Case):
+    URLS = ["https://ntfy.example.org/s3cret", "smtp://me:s3cret@mail.example.org?from=a@b.org&to=c@d.org"]
+    ALERTS = {"weedd_alerts_to": URLS, "weedd_alerts_heartbeat": "https://s3cret.org", "weedd_alerts_name": "x"}
+    FILES = ["/etc/weedd/ansible-%s.url" % name for name in ("alerts-1", "alerts-2", "heartbeat")]
+    WRITE, DELETE = "Write the URLs for alerts", "Delete the URLs for alerts that are no longer listed"
+
+    def test_the_urls_are_checked_and_go_only_into_private_files(self) -> None:
+        run = Run("-v", parts=["check", "node"], variables=self.ALERTS)
+        self.assertTrue(run.ok, run.output)
+        self.assertIn("to = " + json.dumps(self.URLS), lines(run, CONFIGURE + " to check"))
+        for line in "[alerts]", "to = " + json.dumps(self.FILES[:2]), 'heartbeat = "%s"' % self.FILES[2], 'name = "x"':
+            self.assertIn(line, lines(run, CONFIGURE))
+        self.assertNotIn("s3cret", run.output + run.did(CONFIGURE)[0]["content"])
+        urls = [*self.URLS, "https://s3cret.org"]
+        self.assertEqual([(task["dest"], task["content"], task["mode"]) for task in run.did(self.WRITE)],
+                         [(path, url + "\n", "0640") for path, url in zip(self.FILES, urls)])
+        self.assertEqual([word for word in run.did(self.DELETE)[0]["argv"] if word in self.FILES], self.FILES)
+
+    def test_only_masters_get_them(self) -> None:
+        run = Run(parts=["check", "node"], variables={**self.ALERTS, "weedd_roles": ["volume"]})
+        self.assertNotIn("[alerts]", lines(run, CONFIGURE))
+        self.assertEqual(run.did(self.WRITE), [])
+
+
 class Store(Case):
     def test_the_other_hosts_get_their_rights(self) -> None:
         self.certificates("authority")

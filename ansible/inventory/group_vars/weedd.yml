@@ -10,6 +10,12 @@ weedd_roles:
 # S3 is off. "weedd_s3_only: true" serves it and nothing else; "weedd_s3: true" serves it beside file ids.
 # README.md shows how to declare its keys and buckets.
 
+# Say where the store tells you of its problems, or nobody learns of a dead disk. ansible-vault may encrypt the URLs.
+# After site.yml, run "weedd alerts test" on a master.
+# weedd_alerts_to: ["https://ntfy.sh/YOUR-SECRET-TOPIC"]
+# weedd_alerts_heartbeat: https://hc-ping.com/YOUR-UUID
+# weedd_alerts_name: office
+
 # Every key of "weedd config default" can be set here, under its section.
 weedd_settings:
   master:

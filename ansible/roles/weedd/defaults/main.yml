@@ -16,6 +16,9 @@ weedd_s3_groups: []
 weedd_s3_encryption_key: "{{ query('file', *query('fileglob', (weedd_key_file | dirname) ~ '/s3-encryption.key'))
   | join }}"
 weedd_s3_abandon: false
+weedd_alerts_to: []
+weedd_alerts_heartbeat: ""
+weedd_alerts_name: ""
 weedd_firewall: true
 weedd_clients: []
 weedd_floating_address: ""

@@ -214,6 +214,20 @@ argument_specs:
       weedd_s3_abandon:
         description: Whether migrate_back.yml goes on although the objects of S3 are then out of reach.
         type: bool
+      weedd_alerts_to:
+        description:
+          - The URLs of the channels that are told of problems, as "weedd config default" explains them for alerts.to.
+          - The masters get them in files that only root and weedd can read.
+        type: list
+        elements: str
+        no_log: true
+      weedd_alerts_heartbeat:
+        description: The URL of a monitor, which gets a GET each minute while the store lives.
+        type: str
+        no_log: true
+      weedd_alerts_name:
+        description: What the messages call this store. The default is the name of the host that sends them.
+        type: str
       weedd_firewall:
         description:
           - Whether the internal ports are closed to all but the nodes, and the public ones to all but weedd_clients.

@@ -21,7 +21,7 @@
       weedd_clients=weedd_clients, weedd_prometheus_labels=weedd_prometheus_labels, weedd_backup_keep=weedd_backup_keep,
       weedd_s3_keys=weedd_s3_keys, weedd_s3_buckets=weedd_s3_buckets, weedd_balancers=weedd_balancers,
       weedd_s3_policies=weedd_s3_policies, weedd_s3_groups=weedd_s3_groups,
-      weedd_tls_names=weedd_tls_names, weedd_host_disks=weedd_host_disks)
+      weedd_tls_names=weedd_tls_names, weedd_host_disks=weedd_host_disks, weedd_alerts_to=weedd_alerts_to)
       | dict2items | selectattr('value', 'string') | selectattr('value') | map(attribute='key') }}"
 
 - name: Check that the address is IPv4, for the firewall
@@ -128,6 +128,7 @@
         mode: "0600"
       vars:
         weedd_checking: true
+      diff: false # it has the URLs for alerts
       changed_when: false
 
     # The real cluster key is not needed here: any valid key will do.

@@ -29,6 +29,19 @@
   diff: false
   when: weedd_s3 | bool and 'master' in weedd_roles and not (ansible_check_mode and weedd_install)
 
+# weedd reads these files for each message, so a changed URL needs no restart.
+- name: Write the URLs for alerts
+  ansible.builtin.copy:
+    content: "{{ item.value }}\n"
+    dest: "{{ item.key }}"
+    owner: root
+    group: weedd
+    mode: "0640"
+  loop: "{{ weedd_url_files | dict2items }}"
+  no_log: true
+  diff: false
+  when: not (ansible_check_mode and weedd_install)
+
 - name: Install the certificates of weedd_tls
   ansible.builtin.include_tasks: tls.yml
   when: weedd_tls | bool
@@ -158,6 +171,13 @@
     enabled: true
     state: started
     daemon_reload: "{{ weedd_dropin.changed }}"
+
+- name: Delete the URLs for alerts that are no longer listed
+  ansible.builtin.command:
+    argv: "{{ ['find', '/etc/weedd', '-maxdepth', '1', '-name', 'ansible-*.url']
+      + ['!'] | product(['-path'], weedd_url_files) | flatten + ['-print', '-delete'] }}"
+  register: weedd_old_urls
+  changed_when: weedd_old_urls.stdout != ''
 
 - name: Set up the floating address
   ansible.builtin.include_tasks: floating_on.yml

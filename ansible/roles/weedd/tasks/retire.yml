@@ -19,7 +19,7 @@
   ansible.builtin.file:
     path: /etc/weedd/{{ item }}
     state: absent
-  loop: "{{ ['cluster.key', 'tls'] + weedd_token_keys | map('basename')
+  loop: "{{ ['cluster.key', 'tls'] + weedd_token_keys | map('basename') + weedd_url_files | map('basename') | list
     + (['s3-encryption.key'] if weedd_encryption_keys else []) }}"
 
 - name: Remove the firewall rules

@@ -68,11 +68,25 @@ weedd_floating_peers: "{{ (weedd_masters + weedd_live_masters | select('in', wee
 weedd_live_masters: "{{ (weedd_cluster.stdout | default('{}', true) | from_json).masters | default([], true)
   | selectattr('alive') | map(attribute='address') | list }}"
 
+# Everybody can read weedd.toml, so it names a file for each URL. Only the check, before those exist, gets the URLs.
+weedd_channel_files: "{{ range(1, weedd_alerts_to | length + 1) | map('string')
+  | map('regex_replace', '^', '/etc/weedd/ansible-alerts-') | product(['.url']) | map('join') | list }}"
+weedd_heartbeat_file: "{{ '/etc/weedd/ansible-heartbeat.url' if weedd_alerts_heartbeat is truthy else '' }}"
+weedd_url_files: "{{ dict(weedd_channel_files | zip(weedd_alerts_to) | list
+  + [[weedd_heartbeat_file, weedd_alerts_heartbeat]] | selectattr(0) | list) if 'master' in weedd_roles else {} }}"
+weedd_alerts_keys:
+  to: "{{ weedd_alerts_to if weedd_checking | default(false) else weedd_channel_files }}"
+  heartbeat: "{{ weedd_alerts_heartbeat if weedd_checking | default(false) else weedd_heartbeat_file }}"
+  name: "{{ weedd_alerts_name | default('', true) | string }}"
+weedd_alerts_section: "{{ weedd_alerts_keys | dict2items | selectattr('value') | items2dict
+  if 'master' in weedd_roles else {} }}"
+
 # weedd_settings, with the keys that other variables stand for.
 weedd_access: "{{ {'proxies': weedd_balancer_addresses, 'monitor': weedd_monitors} | dict2items | selectattr('value')
   | items2dict | combine({'s3_only': weedd_s3_only | bool} if weedd_s3_only is defined else {}) }}"
 weedd_all_settings: "{{ weedd_settings
-  | combine({'access': weedd_access} if weedd_access else {}, recursive=true, list_merge='append_rp') }}"
+  | combine({'access': weedd_access} if weedd_access else {},
+  {'alerts': weedd_alerts_section} if weedd_alerts_section else {}, recursive=true, list_merge='append_rp') }}"
 
 weedd_s3_declared: "{{ weedd_s3_keys + weedd_s3_buckets + weedd_s3_policies + weedd_s3_groups }}"
 # The files on the controller with the secrets of weedd_s3_keys, in the same order.
