@@ -155,6 +155,7 @@ podAnnotations: {}
 stopDelaySeconds: 10
 
 # Variables of the container. They can set any key of weedd, as in {name: WEEDD_LOG_FORMAT, value: json}.
+# Set WEEDD_ALERTS_TO here, from a Secret, so that the store tells you of its problems; README.md shows how.
 extraEnv: []
 # More volumes, such as one for backups.
 extraVolumes: []
