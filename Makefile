@@ -169,6 +169,9 @@ provider: ## Terraform's provider for AWS manages buckets and keys; E2E_AWS_PROV
 backup-programs: ## follow BACKUP-PROGRAMS.md with restic, rclone, pgBackRest and barman-cloud; the last two need root, and their packages and PostgreSQL's unpacked in E2E_POSTGRES
 	$(GO) test -tags e2e -v -timeout 20m -count 1 -run TestBackupPrograms ./daemon/tests/e2e/
 
+alerts: ## messages to a real mail relay (python3-aiosmtpd) and to ntfy (E2E_NTFY), in real time: 35 idle minutes
+	$(GO) test -tags e2e -v -timeout 50m -count 1 -parallel 5 -run TestAlerts ./daemon/tests/e2e/
+
 # The servers get a network of their own, so that they reach nobody.
 SOURCES = .
 

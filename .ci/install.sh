@@ -148,6 +148,12 @@ install_peers() {
   ! install_from_conda "$cache/provider" terraform-provider-aws=6.46.0 || export E2E_AWS_PROVIDER=${E2E_AWS_PROVIDER:-$cache/provider/plugins}
 }
 
+# A mail relay and ntfy for make alerts, which names them as not checked if they are missing.
+install_channels() {
+  dpkg -s python3-aiosmtpd >/dev/null 2>&1 || apt_install python3-aiosmtpd || echo "aiosmtpd could not be installed" >&2
+  ! install_from_conda "$cache/ntfy" ntfy=2.21.0 || export E2E_NTFY=${E2E_NTFY:-$cache/ntfy/bin/ntfy}
+}
+
 # PostgreSQL, pgBackRest and barman-cloud for make backup-programs, which names them as not checked if they are missing. They are
 # only unpacked, because the packages would start a server. They run as nobody, who cannot read root's cache.
 install_postgres() {
