@@ -189,6 +189,8 @@ func TestOnlyErrorsAreRepeatedDaily(t *testing.T) {
 			t.Errorf("mere information is told:\n%s", m.Body)
 		}
 		w.wantSilence(50 * time.Hour)
+		w.list(plannedStop("a")...)
+		w.wantSilence(10 * time.Minute)
 		w.list(append(degraded(1), deadDisk("/d1"))...)
 		w.wantMessage(6 * time.Minute)
 		for range 2 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"weedd/cluster"
@@ -50,7 +51,8 @@ func (o *outlet) serve(ctx context.Context, status Status) {
 	}
 	r := o.tracker.compare(told, o.skips)
 	age := o.Now().Sub(told.At).Abs()
-	needsMessage := r.hasNews() || o.failure != nil || r.hasError() && len(r.lasts) > 0 && age >= reminderGap
+	needsReminder := slices.ContainsFunc(r.lasts, (*trouble).isError) && age >= reminderGap
+	needsMessage := r.hasNews() || needsReminder || o.failure != nil
 	if !needsMessage || age < messageGap {
 		o.waitingSince = time.Time{}
 		return
