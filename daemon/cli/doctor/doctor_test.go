@@ -142,6 +142,7 @@ func TestFindings(t *testing.T) {
 		"errors counted":            {disk(func(d *Dir) { d.Errors = 3 }), fail, "counted 3 errors in the file system at /srv/1", "fsck"},
 		"no locks":                  {disk(func(d *Dir) { d.Lock = "not supported" }), fail, "cannot be locked", "ext4"},
 		"no modes":                  {disk(func(d *Dir) { d.Public = true }), warn, "every user", "umask=077"},
+		"no modes, so no chmod":     {func(f *Facts) { f.Dirs[0].Public, f.Dirs[0].Home, f.Metadata.Mode = true, true, 0o777 }, warn, "every user", "umask=077"},
 		"no holes":                  {disk(func(d *Dir) { d.Punch = "no holes" }), warn, "no holes", "code_after"},
 		"no hard links for S3":      {func(f *Facts) { f.S3, f.Dirs[2].Link = true, "not permitted" }, fail, "/var/lib/weedd cannot have hard links", "ext4"},
 		"metadata open to others":   {func(f *Facts) { f.Metadata = Metadata{Path: "/d/names", Mode: 0o755} }, warn, "mode 0755", "chmod 700 /d/names"},

@@ -140,11 +140,13 @@ func checkJoins(f Facts, found *findings) {
 func checkKeys(f Facts, found *findings) {
 	var hosts []string
 	if f.OtherKey {
+		what := "the daemon running here uses a different cluster key than the one in the configuration"
 		advice := "restore the old key or, if all nodes should use the new one: systemctl restart weedd"
 		if f.KeyFile == "" { // weedd server makes a key of its own
+			what = "the admin's token cannot be used, or " + what
 			advice = "if no key was ever configured, the doctor lacks only the admin's token, and weedd s3 key list says why; otherwise " + advice
 		}
-		found.fail("the daemon running here uses a different cluster key than the one in the configuration", advice)
+		found.fail(what, advice)
 	}
 	if f.Self != nil {
 		hosts = f.Self.Strangers

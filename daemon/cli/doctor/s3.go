@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"weedd/volume"
@@ -33,7 +34,8 @@ func checkS3(f Facts, found *findings) {
 		}
 	}
 	n := f.Metadata
-	if n.Mode&0o077 != 0 {
+	keepsNoModes := slices.ContainsFunc(f.Dirs, func(d Dir) bool { return d.Home && d.Public }) // another check says so
+	if n.Mode&0o077 != 0 && !keepsNoModes {
 		found.warn(fmt.Sprintf("%s has the secrets of S3's keys, and is open to other users (mode %04o)", n.Path, n.Mode), "chmod 700 "+volume.ShellQuote(n.Path))
 	}
 	if n.Free < n.Size {
