@@ -3,6 +3,7 @@ package alerts
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -106,6 +107,9 @@ func (o *outlet) send(ctx context.Context, status Status, r report) {
 	})
 	switch {
 	case err == nil:
+		o.noteDelivery(status, r)
+	case errors.Is(err, channel.ErrPartly): // another attempt would repeat it for the others
+		o.Log.Warn("a message to the owner was refused for a recipient", "channel", o.name, "err", err)
 		o.noteDelivery(status, r)
 	case ctx.Err() == nil:
 		o.noteFailure(err)

@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -69,6 +70,9 @@ type Network struct {
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
 	Roots *x509.CertPool
 }
+
+// ErrPartly is the error of a mail that has reached some of its recipients.
+var ErrPartly = errors.New("only some recipients get the mail")
 
 // Send delivers a message, or says why that has failed.
 func (n Network) Send(ctx context.Context, to Address, m Message) error {
@@ -127,11 +131,22 @@ func (a Address) url() (_ *url.URL, err error) {
 	case !strings.Contains(text, "://"):
 		return nil, errScheme
 	}
-	u, err := url.Parse(strings.ReplaceAll(text, " ", "%20")) // Gmail shows its passwords with spaces
+	u, err := url.Parse(strings.ReplaceAll(escapeLogin(text), " ", "%20"))
 	if err != nil || u.Hostname() == "" || strings.Contains(text, "#") {
 		return nil, errors.New("the URL is not valid; " + howToEscape)
 	}
 	return u, nil
+}
+
+var (
+	login           = regexp.MustCompile(`^[^/]*//[^/?#]*@`)
+	refusedInALogin = regexp.MustCompile(`[^\w%:/@+.-]`)
+)
+
+// escapeLogin lets a user and a password have any character but those of howToEscape.
+func escapeLogin(text string) string {
+	start := login.FindString(text)
+	return refusedInALogin.ReplaceAllStringFunc(start, url.PathEscape) + text[len(start):]
 }
 
 const howToEscape = "in a password, write %23 for #, %25 for %, %2F for / and %3F for ?"

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -181,6 +182,10 @@ func relay(conn net.Conn, secure *tls.Config, offersTLS bool) string {
 		word, _, _ := strings.Cut(strings.TrimSpace(ask(reply)), " ")
 		reply = "250 ok"
 		switch word {
+		case "RCPT":
+			if strings.HasSuffix(heard.String(), "<gone@example.org>\r\n") {
+				reply = "550 no such user"
+			}
 		case "", "QUIT": // it hangs up without a goodbye
 			return heard.String()
 		case "EHLO":
@@ -223,6 +228,54 @@ func (c *withoutFirstWrite) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// relayOnce returns a listener whose relay takes one connection, and what that has heard.
+// kind is "plain", "starttls" or "tls".
+func relayOnce(t *testing.T, secure *tls.Config, kind string) (net.Listener, <-chan string) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	heard := make(chan string, 1)
+	go func() {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		if kind == "tls" {
+			conn = tls.Server(conn, secure)
+		}
+		heard <- relay(conn, secure, kind == "starttls")
+	}()
+	return l, heard
+}
+
+func TestARefusedRecipientKeepsTheMailFromNoOther(t *testing.T) {
+	t.Parallel()
+	_, server, _ := service(t, http.StatusOK) // for its certificate
+	for to, delivered := range map[Address]int{"gone@example.org,a@b,c@d": 2, "a@b,gone@example.org": 1, "gone@example.org": 0} {
+		l, heard := relayOnce(t, nil, "plain")
+		err := networkTo(l, server.Certificate()).Send(t.Context(), "smtp://example.com?from=a@b&to="+to, message("subject", "the text"))
+		wantFailure(t, err, "no such user")
+		if said := <-heard; strings.Count(said, "the text") != delivered || errors.Is(err, ErrPartly) != (delivered > 0) {
+			t.Errorf("%s: %v, and the relay has heard:\n%s", string(to), err, said)
+		}
+	}
+}
+
+func TestAPasswordNeedsOnlyFourEscapes(t *testing.T) {
+	t.Parallel()
+	for _, r := range " !\"$&'()*+,-.:;<=>@[\\]^_`{|}~äß€" {
+		password := "a" + string(r) + "b"
+		u, err := Address("smtp://me@work:" + password + "%23%25%2F%3F@h?from=a@b&to=c@d").url()
+		if err != nil {
+			t.Errorf("%q: %v", r, err)
+		} else if got, _ := u.User.Password(); got != password+"#%/?" || u.User.Username() != "me@work" || u.Host != "h" {
+			t.Errorf("%q: %v", r, u)
+		}
+	}
+}
+
 func TestMailNeedsTLSForAPassword(t *testing.T) {
 	t.Parallel()
 	_, server, _ := service(t, http.StatusOK) // for its certificate
@@ -238,24 +291,9 @@ func TestMailNeedsTLSForAPassword(t *testing.T) {
 		{"smtps://me:s3cr3t@example.com", "plain", "does not begin with TLS"},
 		{"smtp://me:s3cr3t@other.example", "starttls", "another host name"},
 	} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		heard := make(chan string, 1)
-		go func() {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			if c.relay == "tls" {
-				conn = tls.Server(conn, server.TLS)
-			}
-			heard <- relay(conn, server.TLS, c.relay == "starttls")
-		}()
+		l, heard := relayOnce(t, server.TLS, c.relay)
 		to := Address(c.url + "?from=store@example.org&to=me+weedd@example.org")
-		err = networkTo(l, server.Certificate()).Send(t.Context(), to, message("büro", "the text"))
+		err := networkTo(l, server.Certificate()).Send(t.Context(), to, message("büro", "the text"))
 		said := <-heard
 		if c.failure != "" {
 			wantFailure(t, err, c.failure)

@@ -10,6 +10,7 @@ import (
 	netmail "net/mail"
 	"net/textproto"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -80,22 +81,31 @@ func startTLSPolicy(u *url.URL, setting string) (gomail.TLSPolicy, error) {
 	return gomail.TLSOpportunistic, nil
 }
 
+// send writes a letter to each recipient, since the library gives a letter up if the relay refuses one of them.
 func (m mail) send(ctx context.Context, n Network, message Message) error {
-	letter := gomail.NewMsg(gomail.WithNoDefaultUserAgent())
-	if err := errors.Join(letter.From(m.from), letter.To(m.to...)); err != nil {
-		return errMailURL
+	var letters []*gomail.Msg
+	for _, to := range m.to {
+		letter := gomail.NewMsg(gomail.WithNoDefaultUserAgent())
+		if err := errors.Join(letter.From(m.from), letter.To(to)); err != nil {
+			return errMailURL
+		}
+		letter.Subject(message.Subject)
+		letter.SetGenHeader("Auto-Submitted", "auto-generated")
+		letter.SetBodyString(gomail.TypeTextPlain, message.Body(mailLimit))
+		letters = append(letters, letter)
 	}
-	letter.Subject(message.Subject)
-	letter.SetGenHeader("Auto-Submitted", "auto-generated")
-	letter.SetBodyString(gomail.TypeTextPlain, message.Body(mailLimit))
 	client, err := gomail.NewClient(m.url.Hostname(), m.options(ctx, n)...)
 	if err == nil {
-		err = client.DialAndSendWithContext(ctx, letter)
+		err = client.DialAndSendWithContext(ctx, letters...)
 	}
-	if err == nil || letter.IsDelivered() { // some relays hang up without a goodbye
+	undelivered := slices.DeleteFunc(letters, (*gomail.Msg).IsDelivered)
+	switch len(undelivered) {
+	case 0: // also with an error, since some relays hang up without a goodbye
 		return nil
+	case len(m.to):
+		return m.explain(ctx, err)
 	}
-	return m.explain(ctx, err)
+	return fmt.Errorf("%w: %w", ErrPartly, m.explain(ctx, err))
 }
 
 func (m mail) options(ctx context.Context, n Network) []gomail.Option {
