@@ -150,7 +150,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 # What runs in parallel measures nothing. But with more tests at once, two processors may leave a process waiting for so
 # long that its disk counts as hanging.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
-	$(GO) test -tags e2e ./daemon/tests/bench/
+	$(GO) test -tags e2e ./daemon/tests/bench/ ./volume/base/vfs/harddisk/
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
 	$(GO) test -tags e2e -timeout $(E2ETIME) -count 1 -parallel 6 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/

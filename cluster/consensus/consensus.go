@@ -515,7 +515,7 @@ func openBolt(path string) (*raftboltdb.BoltStore, error) {
 	}
 	if errors.Is(err, syscall.ENODEV) {
 		return nil, fmt.Errorf("open %s: its file system lacks mmap, which a master needs; "+
-			"mount mergerfs with cache.files=auto-full,category.create=mfs,minfreespace=1M,moveonenospc=true "+
+			"mount mergerfs with cache.files=auto-full,category.create=mfs,minfreespace=1M,moveonenospc=false "+
 			"(or better, list three or more branches as disks), "+
 			"and another file system of FUSE without direct_io", path)
 	}

@@ -62,13 +62,13 @@ func CheckMount(dir string) error {
 	return nil
 }
 
-// CheckPool returns warnings if dir is on a mergerfs whose options make writes fail while it shows room.
+// CheckPool returns warnings if dir is on a mergerfs whose options lose data, or make writes fail while it shows room.
 func CheckPool(dir string) []string {
 	mount := mountFor(dir)
 	warnings := []string{
 		policyWarning(mount.Point, mount.CreatePolicy()),
 		reserveWarning(mount.Point, mount.MinFreeSpace()),
-		fullBranchWarning(mount.Point, mount.FailsOnFullBranch()),
+		fullBranchWarning(mount.Point, mount.MovePolicy()),
 	}
 	return slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" })
 }
@@ -104,12 +104,17 @@ func reserveWarning(point string, minFreeSpace int64) string {
 		"mount it with minfreespace=1M, since weedd keeps its own reserve", point, minFreeSpace>>20)
 }
 
-func fullBranchWarning(point string, fails bool) string {
-	if !fails {
+func fullBranchWarning(point, movePolicy string) string {
+	switch movePolicy {
+	case "":
 		return ""
+	case "false":
+		return fmt.Sprintf("the mergerfs at %s fails a write to a file whose branch is full, although it shows room; "+
+			"that loses no data, but can stop S3; keep room on every branch, or better, "+
+			"list three or more branches as disks (HOST-DISKS.md)", point)
 	}
-	return fmt.Sprintf("the mergerfs at %s fails a write to a file whose branch is full, although it shows room; "+
-		"that can stop S3; mount it with moveonenospc=true", point)
+	return fmt.Sprintf("the mergerfs at %s moves open files off a full branch, which can lose stored data; "+
+		"mount it with moveonenospc=false", point)
 }
 
 func policyWarning(point, policy string) string {

@@ -37,11 +37,11 @@ func TestOnlyALargeMinFreeSpaceGetsAWarning(t *testing.T) {
 	}
 }
 
-func TestOnlyAPoolThatFailsOnAFullBranchGetsAWarning(t *testing.T) {
+func TestAPoolIsNeverAdvisedToMoveOpenFiles(t *testing.T) {
 	t.Parallel()
-	for _, fails := range []bool{false, true} {
-		if got := fullBranchWarning("/pool", fails); strings.Contains(got, "moveonenospc=true") != fails {
-			t.Errorf("%t: %q", fails, got)
+	for policy, want := range map[string]string{"": "", "false": "keep room on every branch", "mfs": "moveonenospc=false", "pfrd": "can lose"} {
+		if got := fullBranchWarning("/pool", policy); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q: %q", policy, got)
 		}
 	}
 }

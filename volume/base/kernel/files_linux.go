@@ -4,6 +4,7 @@ package kernel
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 
@@ -36,7 +37,14 @@ func DropCache(fd int, off, n int64) error { return unix.Fadvise(fd, off, n, uni
 func Prefetch(fd int, off, n int64) error { return unix.Fadvise(fd, off, n, unix.FADV_WILLNEED) }
 
 // ReopenDirect opens a file a second time, for writes that pass the page cache by.
+//
+// It refuses a file of FUSE. mergerfs moves a file off a full branch only for the descriptor that writes, so the
+// other would go on with the deleted file.
 func ReopenDirect(fd int) (int, error) {
+	var st unix.Statfs_t
+	if err := unix.Fstatfs(fd, &st); err != nil || uint32(st.Type) == unix.FUSE_SUPER_MAGIC {
+		return -1, cmp.Or(err, errors.ErrUnsupported)
+	}
 	return unix.Open(fmt.Sprint("/proc/self/fd/", fd), unix.O_WRONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 }
 

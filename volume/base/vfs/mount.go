@@ -86,8 +86,9 @@ func (m Mount) MinFreeSpace() int64 {
 	return size
 }
 
-// FailsOnFullBranch reports whether a mergerfs leaves a file on its branch when that is full.
-func (m Mount) FailsOnFullBranch() bool { return m.mergerfsOption("moveonenospc") == "false" }
+// MovePolicy returns by which policy a mergerfs moves a file off a full branch. That is "false" if it moves none,
+// and "" if it cannot tell.
+func (m Mount) MovePolicy() string { return m.mergerfsOption("moveonenospc") }
 
 func (m Mount) mergerfsOption(name string) string {
 	if m.Kind != "fuse.mergerfs" {
