@@ -113,7 +113,7 @@ func (f figure) draw(points history.Points, step time.Duration) pageGraph {
 // roundUp returns a number that is round as format shows it.
 func (f figure) roundUp(v float64) float64 {
 	unit := 1.0
-	for f.isBytes && v > 1000*unit {
+	for f.isBytes && v > 500*unit { // the next round number would be 1000, which shows as 0.977 of the next unit
 		unit *= 1024
 	}
 	return unit * roundUp(max(v/unit, 1))

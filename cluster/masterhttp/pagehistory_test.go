@@ -27,6 +27,8 @@ func TestThePageDrawsTheHistory(t *testing.T) {
 	for i := 1000; i < 1100; i++ {
 		withDeadDisk[i].Usable = history.Unknown
 	}
+	nearlyATebibyte := growing(24)
+	nearlyATebibyte[0].Usable = 700 << 30
 	usablePath := regexp.MustCompile(`data-graph="usable"[^>]*><path class="first" d="([^"]*)"`)
 	for _, tc := range []struct {
 		points history.Points
@@ -36,6 +38,7 @@ func TestThePageDrawsTheHistory(t *testing.T) {
 		{nil, []string{"once an hour"}, 0},
 		{growing(1), []string{"once an hour"}, 0},
 		{growing(24), []string{"The last 24 hours", "1 Jan 23:00 UTC", "needs three weeks", "<b>23 GiB</b>"}, 1},
+		{nearlyATebibyte, []string{">1 TiB<"}, 1},
 		{withDeadDisk, []string{"The last 90 days", "31 Mar", "1.0 GiB a day, and will be full in about 23 days"}, 2},
 	} {
 		s := newSingle(t, func(o *masterhttp.Options) {
