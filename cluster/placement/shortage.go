@@ -181,7 +181,8 @@ func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
 	e, primary := vol.Entry, vol.reportFrom(vol.Entry.Primary)
 	isMissing := func(h volume.Holder) bool { return !c.isAlive(h) || vol.isBad(h) }
 	lacksCopies := func() bool {
-		return len(e.Joining) > 0 || len(e.InSync) < e.Copies() || slices.ContainsFunc(e.InSync, isMissing)
+		needed := max(e.Copies(), e.Wholes()) // after a loss, the shards may be on fewer nodes than are to become whole
+		return len(e.Joining) > 0 || len(e.InSync) < needed || slices.ContainsFunc(e.InSync, isMissing)
 	}
 	switch {
 	case primary == nil || e.Unsure || lacksCopies():

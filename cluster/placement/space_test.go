@@ -342,3 +342,31 @@ func TestAVolumeWithTooFewShardsSaysSoAndHoldsUpNoRebuild(t *testing.T) {
 		t.Errorf("it waits for %q", x.Waits)
 	}
 }
+
+// After weedd recover, the entry of a volume in shards names only the nodes that are left.
+func TestEveryPlanCopesWithTheShardsThatARecoveryLeaves(t *testing.T) {
+	t.Parallel()
+	code := placement.CodeSettings{IdleAfter: time.Hour, Garbage: placement.GarbageRule{Threshold: 0.3}}
+	for _, p := range []string{"001", "002"} {
+		for left := 1; left <= 6; left++ {
+			for _, free := range []uint64{5, 40, 900} {
+				v, settings := host(slices.Repeat([]uint64{free}, 6)...), placement.Settings{}
+				vol := inShards(store(&v, place(t, p), "abcdef"[:left], 0.9))
+				for i := range v.Nodes {
+					v.Nodes[i].Disks[0].Full = free < 10
+				}
+				if o := placement.ObstacleToCompaction(v, vol); left < vol.Entry.Wholes() && o.Why == "" {
+					t.Errorf("%s on %d nodes can be compacted", p, left)
+				}
+				placement.NewProspect(v, settings, code)
+				placement.CompactableForRoom(v, placement.Shortages(v, settings, 0.3))
+				placement.PlanRoom(v, settings, code, func() int64 { return 0 })
+				placement.PlanRewrites(v, settings, code, 0.3)
+				placement.PlanConversions(v, settings, code)
+				placement.PlanBalance(v, settings)
+				placement.Reconcile(v, settings)
+				placement.Explain(v, settings, vol.Entry.Volume)
+			}
+		}
+	}
+}
