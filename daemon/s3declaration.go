@@ -43,12 +43,12 @@ func (d *Daemon) newApplier(store metadata.Store) *declaration.Applier {
 
 // hasAllMasters reports whether all masters have this one's configuration: it is alone, or they are on the disks of its host.
 func (d *Daemon) hasAllMasters() bool {
-	masters := masterrole.SeatOf(d.master.Role).Masters()
+	masters := masterrole.SeatOf(d.master.Role).MasterIDs()
 	if len(masters) <= 1 || d.opts.HostDisks == nil {
 		return len(masters) == 1
 	}
 	disks := d.opts.HostDisks()
-	return !slices.ContainsFunc(masters, func(n cluster.Node) bool { return !disks.Has(n.ID) })
+	return !slices.ContainsFunc(masters, func(id cluster.NodeID) bool { return !disks.Has(id) })
 }
 
 // noteDeclared records a change that the declaration has made, as an admin's change is recorded: in

@@ -56,5 +56,14 @@ func (s Seat) Masters() (masters []cluster.Node) {
 	return masters
 }
 
+// MasterIDs returns the nodes of Masters. Unlike that, it knows those that are down also just after a start.
+func (s Seat) MasterIDs() (ids []cluster.NodeID) {
+	for _, mem := range s.m.group.Members() {
+		n, _ := s.m.memberNode(mem.RaftID, mem.Addr)
+		ids = append(ids, cmp.Or(n.ID, s.m.seen.member(mem.RaftID).ID))
+	}
+	return ids
+}
+
 // NoteRequest adds to the events what the admin behind ctx has done.
 func (s Seat) NoteRequest(ctx context.Context, what string) { s.m.logRequest(ctx, what) }

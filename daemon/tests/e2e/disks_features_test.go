@@ -88,7 +88,7 @@ func disksActAsOne(t *testing.T, binary string) {
 	h.stop()
 }
 
-// checkSecretReturns declares another secret, and then the first again.
+// checkSecretReturns declares another secret, and then the first again, while the disk of a master is missing.
 func (h diskHost) checkSecretReturns() {
 	t := h.t
 	h.stop()
@@ -97,9 +97,12 @@ func (h diskHost) checkSecretReturns() {
 	if _, err := h.sdk().ListBuckets(t.Context(), nil); err == nil {
 		t.Error("a replaced secret works")
 	}
+	lost := h.masterDisks()[0]
 	h.stop()
+	h.lose(lost)
 	h.env = h.env[:len(h.env)-1]
-	h.startWhole()
+	h.start()
+	awaitReady(t, h.node)
 	must(h.sdk().ListBuckets(t.Context(), nil))(t)
 }
 
