@@ -151,6 +151,9 @@ func (r *settingsRestore) givesWay(declared metadata.Key, saved []metadata.Key) 
 		return false
 	case known, slices.Contains(r.opt.ReplaceKeys, saved[i].Name):
 	case declared.Name == declaration.KeyName || declared.Name == saved[i].Name: // only that of s3.access_key takes another's place
+		if replacesFirst := !slices.ContainsFunc(saved[i].Further, isDeclared); replacesFirst {
+			r.marks.saved = declaration.WithReplaced(r.marks.saved, saved[i])
+		}
 		saved[i] = withDeclaredSecret(saved[i], declared)
 	}
 	if i >= 0 {

@@ -180,6 +180,23 @@ func TestARestoreIntoADeclaredStore(t *testing.T) {
 	}
 }
 
+func TestTheBackupsSecretReturnsAfterARestoreUnderAnother(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		usual, temporary := rootWith("one"), rootWith("two")
+		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, declaring(usual, "photos")))}
+		wantS3Status(t, h.node(), usual, "PUT /photos/a", http.StatusOK)
+		h.run(0, "backup /b --master "+h.node().Self.MasterHTTP)
+		h.rebuild(declaring(temporary))
+		wantS3Status(t, h.node(), temporary, "GET /", http.StatusOK)
+		h.restore(0, "")
+		wantS3Status(t, h.node(), usual, "GET /photos/a", http.StatusForbidden)
+
+		restartDeclaring(h.c, 0, usual, "photos")
+		wantS3Status(t, h.node(), usual, "GET /photos/a", http.StatusOK)
+		wantS3Status(t, h.node(), temporary, "GET /photos/a", http.StatusForbidden)
+	})
+}
+
 // declaringKeys returns the settings of a master with s3.declaration. Each key may write photos, and delete nothing there.
 func declaringKeys(t *testing.T, admin bool, keys ...signature.Signer) func(int, *config.Config) {
 	text := "[[buckets]]\nname = 'photos'\nversioning = true\ncors = [{origins = ['*'], methods = ['GET']}]\n"

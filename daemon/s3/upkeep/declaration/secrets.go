@@ -38,6 +38,20 @@ func (h history) replacedMark(key *metadata.Key) metadata.Mark {
 	return "replaced:" + turnMark(key, h.turns(key))
 }
 
+// isInItsTurn reports whether the secret of a stored key works because it was declared. If its turn has ended, an admin
+// has set it since.
+func (h history) isInItsTurn(key *metadata.Key) bool {
+	return !key.Disabled && !key.Inactive && h.turns(key) > 0 && !slices.Contains(h, h.replacedMark(key))
+}
+
+// WithReplaced returns a store's marks as they are once a declaration has replaced the secret of key.
+func WithReplaced(marks []metadata.Mark, key metadata.Key) []metadata.Mark {
+	if h := history(marks); h.isInItsTurn(&key) {
+		return append(marks, h.replacedMark(&key))
+	}
+	return marks
+}
+
 // declareKey applies the secret of c, if that is new or may return.
 func (a *Applier) declareKey(ctx context.Context, c metadata.Command, h history) error {
 	turns := h.turns(c.DeclareKey)
@@ -83,9 +97,7 @@ func (a *Applier) findReplaced(ctx context.Context, declared *metadata.Key, h hi
 		return nil, nil
 	case stored == nil:
 		return nil, err
-	case stored.Disabled, stored.Inactive, h.turns(stored) == 0:
-		return nil, nil
-	case slices.Contains(h, h.replacedMark(stored)): // its turn has ended, so an admin has set it since
+	case !h.isInItsTurn(stored):
 		return nil, nil
 	}
 	return stored, nil
