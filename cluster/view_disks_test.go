@@ -13,7 +13,7 @@ func TestAdviceForDisksReplacesWhatIsSaid(t *testing.T) {
 	t.Parallel()
 	joinOfLiterals := regexp.MustCompile(`" ?\+\s+"`)
 	var sources strings.Builder
-	for _, pattern := range []string{"leader/*.go", "placement/shards_waits.go", "../daemon/s3/metadata/metarole/*.go"} {
+	for _, pattern := range []string{"leader/*.go", "view_s3.go", "placement/shards_waits.go", "../daemon/s3/metadata/metarole/*.go"} {
 		names, _ := filepath.Glob(pattern)
 		for _, name := range names {
 			text, err := os.ReadFile(name)

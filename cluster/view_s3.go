@@ -63,6 +63,15 @@ type S3Sweep struct {
 	Unswept     string `json:"unswept,omitempty"`     // a volume that could not be swept, and why
 }
 
+// HowToDelete is the advice for Undeletable.
+func (s S3Sweep) HowToDelete() string {
+	if strings.Contains(s.Undeletable, volume.ErrNoSpace.Error()) {
+		return "free a few MiB on the disk with that volume; " +
+			"on a pool such as mergerfs, stop weedd, move a large file off the full branch, and start weedd"
+	}
+	return "start the nodes that are down, and make the volumes writable"
+}
+
 // IsServed reports whether the metadata answers requests.
 func (s ViewS3) IsServed() bool { return s.Phase == NamesOpen && s.Leader != "" }
 

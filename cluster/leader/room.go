@@ -150,7 +150,7 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 	case objects.GarbageBytes > 0 && objects.Undeletable != "":
 		c.what = fmt.Sprintf("%s of deleted and replaced objects cannot be removed (%s)",
 			cluster.Bytes(objects.GarbageBytes), objects.Undeletable)
-		c.advice = "start the nodes that are down, and make the volumes writable"
+		c.advice = objects.HowToDelete()
 	case objects.GarbageBytes > 0 && objects.AheadSeconds == 0 && compacts:
 		// while S3's time is ahead of the clocks, garbage is not removed
 		c.what = fmt.Sprintf("room is coming: %s of deleted and replaced objects are being removed",

@@ -214,7 +214,7 @@ func s3ContentsProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 			"deleted objects of S3 still take space, %.0f h after it should have been freed", overdue.Hours())
 		p = withFirstStep(p, "wait: they are being deleted")
 		if c.Undeletable != "" {
-			p = withFirstStep(p, "make its volumes writable; weedd tries again within an hour (%s)", c.Undeletable)
+			p = withFirstStep(p, "%s; weedd tries again within an hour (%s)", c.HowToDelete(), c.Undeletable)
 		}
 		problems = append(problems, p)
 	}

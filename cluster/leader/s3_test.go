@@ -47,8 +47,11 @@ var s3Cases = []problemCase{
 		s.Contents.Recovered, s.Contents.Losses = true, []cluster.NamesLoss{{Store: s3Store, Dropped: "1 deletion", Keys: []string{"old key"}}}
 	})},
 	{is: "sweep-incomplete", says: "volume 7", cause: withS3(func(s *cluster.ViewS3) { s.Contents.Unswept = "volume 7: unavailable" })},
-	{is: "garbage-overdue", says: "7 h after it should have been freed; make its volumes writable", cause: withS3(func(s *cluster.ViewS3) {
+	{is: "garbage-overdue", says: "7 h after it should have been freed; start the nodes that are down, and make the volumes writable", cause: withS3(func(s *cluster.ViewS3) {
 		s.Contents.GarbageOverdueSeconds, s.Contents.Undeletable = 7*3600, "volume 7: volume is read-only"
+	})},
+	{is: "garbage-overdue", when: "on a full branch", says: "free a few MiB", cause: withS3(func(s *cluster.ViewS3) {
+		s.Contents.GarbageOverdueSeconds, s.Contents.Undeletable = 7*3600, "volume 7: append: no space left"
 	})},
 	{is: "import-unfinished", says: "bucket logs is being imported from https://minio:9000, and is read-only until that is finished; weedd s3 bucket list shows all 2", cause: withS3(beingImported)},
 	{is: "access-key-expires", says: "an access key of key app is in use, and expires at 2030-01-31 00:00 UTC; 2 such", cause: withS3(func(s *cluster.ViewS3) {

@@ -196,7 +196,7 @@ func TestStatusShowsGarbageThatStaysAndATimeThatIsAhead(t *testing.T) {
 		d.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids}})
 		requestObject(t, d.Cluster, n, "PUT", "open", "replaced")
 		d.Skip(7 * time.Hour)
-		d.await("weedd status", 0, "still take space, 7 h after it should have been freed", "make its volumes writable", "read-only")
+		d.await("weedd status", 0, "still take space, 7 h after it should have been freed", "make the volumes writable", "read-only")
 		d.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids, Undo: true}})
 		time.Sleep(time.Minute) // longer than the first pause after a failure
 		d.await("weedd status", 0, isHealthy, "0 B of deleted data")

@@ -96,7 +96,7 @@ func whyNotRemoved(objects *cluster.S3Contents) string {
 	case objects.GarbageHeld:
 		return "a backup is running, and holds them; repeat the command after its end"
 	case objects.Undeletable != "":
-		return fmt.Sprintf("they cannot be removed (%s); start the nodes that are down, and make the volumes writable", objects.Undeletable)
+		return fmt.Sprintf("they cannot be removed (%s); %s", objects.Undeletable, objects.HowToDelete())
 	case objects.AheadSeconds > 0:
 		return "the time of S3 is ahead of the clocks; weedd status says what to do"
 	}
