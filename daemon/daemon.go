@@ -516,6 +516,7 @@ func (d *Daemon) doctorState() doctor.State {
 	}
 	if d.master != nil {
 		s.Removed = d.master.RemovedNodes()
+		s.BadChannels = d.master.AlertFaults()
 	}
 	for _, r := range d.disks() {
 		if trouble := r.Trouble(); trouble != "" && !r.Full { // doctor measures free space itself

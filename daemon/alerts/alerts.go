@@ -43,6 +43,21 @@ type Settings struct {
 // IsOn reports whether anybody is told anything.
 func (s Settings) IsOn() bool { return len(s.To) > 0 || s.Heartbeat != "" }
 
+// Faults returns a sentence for each file of a URL that this process cannot use.
+func (s Settings) Faults() (faults []string) {
+	for i, to := range s.To {
+		if err := to.Check(); err != nil {
+			faults = append(faults, fmt.Sprintf("no message can be sent to %s of alerts.to: %v", channelName(i, to), err))
+		}
+	}
+	if s.Heartbeat != "" {
+		if err := s.Heartbeat.CheckHeartbeat(); err != nil {
+			faults = append(faults, fmt.Sprintf("alerts.heartbeat (%s) cannot be sent: %v", s.Heartbeat, err))
+		}
+	}
+	return faults
+}
+
 // Notes are the states that the masters share.
 type Notes interface {
 	// State returns the last state that any master has noted about a topic; "" for none.
@@ -130,6 +145,7 @@ func (w *Watcher) setOutlets(to []channel.Address) {
 			o = w.outlets[old]
 		}
 		o.name = channelName(i, address)
+		o.checkURL()
 		outlets = append(outlets, o)
 	}
 	w.outlets = outlets
@@ -148,7 +164,7 @@ func (w *Watcher) reachesOwner() bool {
 	if len(w.outlets) == 0 {
 		return !w.tracker.hasDueError()
 	}
-	return slices.ContainsFunc(w.outlets, func(o *outlet) bool { return o.failure == nil })
+	return slices.ContainsFunc(w.outlets, func(o *outlet) bool { return o.fault() == nil })
 }
 
 func (w *Watcher) beat(ctx context.Context, to channel.Address) {
@@ -166,7 +182,7 @@ func (w *Watcher) beat(ctx context.Context, to channel.Address) {
 func (w *Watcher) publishFailures() {
 	var failures []cluster.ViewProblem
 	for _, o := range w.outlets {
-		if o.failure != nil {
+		if o.fault() != nil {
 			failures = append(failures, o.problem())
 		}
 	}
@@ -175,7 +191,7 @@ func (w *Watcher) publishFailures() {
 	w.failures = failures
 }
 
-// Problems returns a warning for each channel that has failed, and that no master has reached since.
+// Problems returns a warning for each channel whose URL is unusable, or that has failed and no master has reached since.
 func (w *Watcher) Problems() []cluster.ViewProblem {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -304,6 +306,33 @@ func TestADeadChannelIsAProblemAndStopsTheHeartbeat(t *testing.T) {
 		if !w.beats() || slices.ContainsFunc(w.watchers[:], func(m *alerts.Watcher) bool { return m.Problems() != nil }) {
 			t.Error("the failure has not ended")
 		}
+	})
+}
+
+func TestAFileWithoutAURLIsAProblemBeforeAMessageIsDue(t *testing.T) {
+	inWorld(t, func(w *world) {
+		path := filepath.Join(w.TempDir(), "alerts.url")
+		settings := alerts.Settings{To: []channel.Address{channel.Address(path)}, Heartbeat: w.inbox.Heartbeat()}
+		w.change(func() { w.settings = settings })
+		for _, content := range []string{"", string(w.inbox.Channel()), "ntfy://topic"} {
+			if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+				w.Fatal(err)
+			}
+			w.wantSilence(2 * time.Minute)
+			works := content == string(w.inbox.Channel())
+			problems, faults := w.watchers[0].Problems(), settings.Faults()
+			if w.beats() != works || (problems == nil) != works || (faults == nil) != works {
+				w.Errorf("with %q: heartbeat %v, problems %v, faults %v", content, w.beats(), problems, faults)
+			}
+		}
+	})
+}
+
+func TestAFullStoreIsToldAsAnError(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.list(cluster.ViewProblem{Type: "uploads-refused", Severity: cluster.SeverityWarn, What: "nothing fits"})
+		w.wantMessage(6*time.Minute, "office: uploads are refused", "Error: nothing fits")
+		w.wantMessage(24*time.Hour, "Still listed:")
 	})
 }
 

@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,10 +37,23 @@ type outlet struct {
 	// reach ends those problems, and they must not begin again each time.
 	toldAlone map[identity]bool
 
+	badURL       error     // why its file cannot be used
 	failure      error     // of the last attempt; nil once any master has delivered
 	failedAt     time.Time // of that attempt
 	failingSince time.Time // by the masters' time
 }
+
+// checkURL notices a file that is unreadable or has no valid URL, before a message depends on it.
+func (o *outlet) checkURL() {
+	err := o.address.Check()
+	if err != nil && o.badURL == nil {
+		o.Log.Warn("the URL of a channel cannot be used", "channel", o.name, "err", err)
+	}
+	o.badURL = err
+}
+
+// fault says why messages do not reach the channel; nil if they may.
+func (o *outlet) fault() error { return cmp.Or(o.badURL, o.failure) }
 
 // serve sends a message if the channel needs one, and it is this master's turn.
 func (o *outlet) serve(ctx context.Context, status Status) {
@@ -153,6 +167,6 @@ func (o *outlet) problem() cluster.ViewProblem {
 		Type: channelFails, About: o.name, Severity: cluster.SeverityWarn,
 		What: fmt.Sprintf("messages do not reach %s of alerts.to", o.name),
 		First: fmt.Sprintf("remove the cause, and this ends within five minutes; weedd alerts test tries it now (%v)",
-			o.failure),
+			o.fault()),
 	}
 }

@@ -86,6 +86,9 @@ func (k *tracker) list(problems []cluster.ViewProblem) {
 			continue
 		}
 		id := identity{p.Type, p.Severity, p.About}
+		if p.RefusesUploads() { // the status only warns, so that a full store can be restarted
+			id.Severity = cluster.SeverityError
+		}
 		if k.troubles[id] == nil {
 			k.troubles[id] = &trouble{identity: id}
 		}

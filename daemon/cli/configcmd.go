@@ -91,7 +91,7 @@ Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 				return err
 			}
 			notes, err := configNotes(cfg)
-			for _, note := range notes {
+			for _, note := range append(notes, cfg.Alerts.Faults()...) {
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", path, note)
 			}
 			if err != nil {

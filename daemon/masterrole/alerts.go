@@ -32,3 +32,6 @@ func (m *Role) statusForAlerts(ctx context.Context) alerts.Status {
 
 // TestAlerts sends a test message from this master to each of its channels.
 func (m *Role) TestAlerts(ctx context.Context) []cluster.AlertTest { return m.alerts.Test(ctx) }
+
+// AlertFaults says which files of [alerts] this master cannot use.
+func (m *Role) AlertFaults() []string { return m.alertSettings.Load().Faults() }

@@ -65,6 +65,7 @@ func TestFindings(t *testing.T) {
 		"certificate ended":      {func(f *Facts) { f.Certificates[0].Until = time.Unix(0, 0) }, fail, "[tls] expired on 1970", "new one"},
 		"certificate ends soon":  {func(f *Facts) { f.Certificates[0].Soon = true }, warn, "[tls] expires on", "new one"},
 		"nobody is told":         {func(f *Facts) { f.IsSilent = true }, info, "nobody is told", "weedd alerts test"},
+		"daemon lacks its URL":   {func(f *Facts) { f.Self.BadChannels = []string{"denied"} }, warn, "denied", "weedd alerts test"},
 		"port taken":             {func(f *Facts) { f.PortsInUse = []Port{{"volume.http", "0.0.0.0:8080", "nginx (process 7)"}} }, fail, "nginx (process 7) uses 0.0.0.0:8080", "stop it"},
 		"port taken by a secret": {func(f *Facts) { f.PortsInUse = []Port{{"volume.http", "0.0.0.0:8080", ""}} }, fail, "another program uses", "ss -lntup"},
 		"one port dropped":       {other(func(o *Other) { o.From = ways("10.0.0.2", []string{waySilent}) }), fail, "firewall blocks traffic from here to 10.0.0.2: 9332/tcp", "on 10.0.0.2: nft insert rule inet filter input 'ip saddr 10.0.0.1 accept'"},

@@ -22,6 +22,7 @@ type Facts struct {
 	S3       bool   // the node serves S3
 	IsSilent bool   // it is a master that tells nobody of problems
 
+	BadChannels  []string // as this process sees the files of [alerts]
 	Certificates []certs.Expiry
 	PortsInUse   []Port // ports that this node needs but other programs use
 	Joins        []Join
@@ -78,6 +79,8 @@ type State struct {
 	Limits    Limits   `json:"limits"`
 	Floating  string   `json:"floating,omitempty"` // see cluster.Node
 	Holding   bool     `json:"holding,omitempty"`  // its host has that address
+
+	BadChannels []string `json:"bad_channels,omitempty"` // why it cannot use files of [alerts]
 
 	Removed []cluster.NodeID `json:"removed,omitempty"` // members that are down, and have been taken out of the cluster; only a master knows them
 }

@@ -29,6 +29,13 @@ func checkMessages(f Facts, found *findings) {
 		found.add(cluster.SeverityInfo, "nobody is told when a disk or a host fails",
 			"name a channel in alerts.to, as weedd config default explains, and try it with weedd alerts test")
 	}
+	faults := f.BadChannels
+	if f.Self != nil { // the daemon may run as another user
+		faults = f.Self.BadChannels
+	}
+	for _, fault := range faults {
+		found.warn(fault, "put one URL into that file, let weedd's user read it, and run weedd alerts test")
+	}
 }
 
 func checkPorts(f Facts, found *findings) {

@@ -229,6 +229,7 @@ func AboutNode(cfg config.Config, memory int64) Facts {
 		Limits: OwnLimits(memory), Certificates: certs.Expiries(cfg)}
 	if cfg.Has(cluster.RoleMaster) {
 		f.Expect, f.IsSilent = cfg.Master.Expect, !cfg.Alerts.IsOn()
+		f.BadChannels = cfg.Alerts.Faults()
 	}
 	f.S3 = cfg.HasS3()
 	if f.S3 {

@@ -66,7 +66,7 @@ the bucket needs a policy.` + quotaHelp + expectHelp + likeMinIOHelp + adminHelp
   weedd s3 bucket set photos --quota-bytes 0
   weedd s3 bucket set photos --versioning
   weedd s3 bucket set photos --like-minio
-  weedd s3 bucket set db --expect-every 24h --expect-prefix snapshots/
+  weedd s3 bucket set web1 --expect-every 24h --expect-prefix snapshots/
   echo '[{"origins": ["https://app.example.org"], "methods": ["GET", "PUT"]}]' | weedd s3 bucket set photos --cors /dev/stdin`,
 		}),
 		changingBucket(s3admin.Remove, &cobra.Command{
