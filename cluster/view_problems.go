@@ -193,11 +193,14 @@ func (v View) PassesAsHealthy() bool {
 
 // RefusesUploads reports whether the leader has found no room for files with the default replication.
 func (v View) RefusesUploads() bool {
-	return slices.ContainsFunc(v.Problems, ViewProblem.RefusesUploads)
+	return slices.ContainsFunc(v.Problems, func(p ViewProblem) bool { return p.Type == UploadsRefused })
 }
 
-// RefusesUploads reports whether p says that uploads are refused.
-func (p ViewProblem) RefusesUploads() bool { return p.Type == "uploads-refused" }
+// The types of problems that are only warnings, so that the store can still be restarted host by host.
+const (
+	UploadsRefused = "uploads-refused"
+	ObjectsLost    = "objects-lost"
+)
 
 // hasDegraded reports whether any volume is degraded, listed or not. New volumes do not count.
 func (v View) hasDegraded() bool {

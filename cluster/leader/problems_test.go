@@ -350,7 +350,7 @@ func valueOfType(t *testing.T, value ast.Expr) string {
 	name := value.(*ast.SelectorExpr).Sel.Name
 	text := map[string]string{
 		"ProblemNodeDown": cluster.ProblemNodeDown, "ProblemMasterDown": cluster.ProblemMasterDown, "ProblemDiskOutOfUse": cluster.ProblemDiskOutOfUse,
-		"BucketOverdue": cluster.BucketOverdue,
+		"BucketOverdue": cluster.BucketOverdue, "UploadsRefused": cluster.UploadsRefused, "ObjectsLost": cluster.ObjectsLost,
 	}[name]
 	if text == "" {
 		t.Fatalf("add cluster.%s here", name)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	uploadsRefused problemType = "uploads-refused"
+	uploadsRefused problemType = cluster.UploadsRefused
 	roomComing     problemType = "room-coming"
 )
 

@@ -12,7 +12,7 @@ import (
 
 // Problems of data that S3 has lost.
 const (
-	objectsLost     problemType = "objects-lost"
+	objectsLost     problemType = cluster.ObjectsLost
 	metadataDamaged problemType = "names-damaged"
 )
 

@@ -328,10 +328,11 @@ func TestAFileWithoutAURLIsAProblemBeforeAMessageIsDue(t *testing.T) {
 	})
 }
 
-func TestAFullStoreIsToldAsAnError(t *testing.T) {
+func TestRefusedUploadsAndLostObjectsAreToldAsErrors(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.list(cluster.ViewProblem{Type: "uploads-refused", Severity: cluster.SeverityWarn, What: "nothing fits"})
-		w.wantMessage(6*time.Minute, "office: uploads are refused", "Error: nothing fits")
+		w.list(cluster.ViewProblem{Type: cluster.UploadsRefused, Severity: cluster.SeverityWarn, What: "nothing fits"},
+			cluster.ViewProblem{Type: cluster.ObjectsLost, Severity: cluster.SeverityWarn, What: "a is lost"})
+		w.wantMessage(6*time.Minute, "office: uploads are refused", "Error: nothing fits", "Error: a is lost")
 		w.wantMessage(24*time.Hour, "Still listed:")
 	})
 }

@@ -86,7 +86,7 @@ func (k *tracker) list(problems []cluster.ViewProblem) {
 			continue
 		}
 		id := identity{p.Type, p.Severity, p.About}
-		if p.RefusesUploads() { // the status only warns, so that a full store can be restarted
+		if p.Type == cluster.UploadsRefused || p.Type == cluster.ObjectsLost { // for the owner these are errors
 			id.Severity = cluster.SeverityError
 		}
 		if k.troubles[id] == nil {
