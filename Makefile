@@ -12,8 +12,8 @@ ARCHES      ?= amd64 arm64
 FORMATS     ?= deb rpm
 BUILDER     ?= docker
 GOARCH      ?= $(shell $(GO) env GOARCH)
-STATICCHECK  = honnef.co/go/tools/cmd/staticcheck@v0.7.0
-NFPM         = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.41.1
+STATICCHECK  = honnef.co/go/tools/cmd/staticcheck@v0.8.2
+NFPM         = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
 COMPILE      = $(GO) build -ldflags '-s -w -X main.version=$(VERSION)'
 
 # All targets, and the tests that build the program, share one compilation of the dependencies.

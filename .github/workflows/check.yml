@@ -18,6 +18,6 @@ jobs:
         # The tests of upgrades build the earlier releases from their commits.
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
-        with: {go-version: "1.26", check-latest: true, cache: false}
+        with: {go-version: "1.27", check-latest: true, cache: false}
       # Many tests need root for networks, mounts and hosts of their own.
       - run: sudo env "PATH=$PATH" make ci
