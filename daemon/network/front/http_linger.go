@@ -1,6 +1,7 @@
 package front
 
 import (
+	"io"
 	"net/http"
 	"time"
 )
@@ -22,8 +23,26 @@ const (
 // A response without a length is left alone: it is not complete before the handler returns.
 // HTTP/2 can end a stream without harm to its response.
 func (s *HTTP) linger(w http.ResponseWriter, r *http.Request, body *slowBody) {
-	if body.ended || r.ProtoMajor != 1 || w.Header()["Content-Length"] == nil || body.conn.Flush() != nil {
+	if body.ended || r.ProtoMajor != 1 || w.Header()["Content-Length"] == nil {
 		return
+	}
+	if r.ContentLength < 0 { // http.Server would read some of the chunks, and then close the body
+		_ = body.conn.EnableFullDuplex()
+	}
+	if body.conn.Flush() != nil {
+		return
+	}
+	// http.Server has closed a body that it has not asked for, and ends the connection. The client may send it anyway.
+	if r.Header.Get("Expect") != "" && !body.begun {
+		conn, rest, err := body.conn.Hijack()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		body.ReadCloser = io.NopCloser(rest)
+		if r.ContentLength > 0 {
+			body.ReadCloser = io.NopCloser(io.LimitReader(rest, r.ContentLength))
+		}
 	}
 	body.stall = min(body.stall, maxLingerSilence)
 	waste := make([]byte, 32<<10)

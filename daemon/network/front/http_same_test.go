@@ -139,7 +139,8 @@ type transcript struct {
 }
 
 func (g *transcript) add(b []byte, end bool) {
-	if now := time.Since(g.began); now != g.last {
+	const closingPause = 500 * time.Millisecond // only http.Server makes it, after a body that has not come
+	if now := time.Since(g.began); now != g.last && !(end && len(b) == 0 && now == g.last+closingPause) {
 		fmt.Fprintf(g, "\n[after %v]\n", now)
 		g.last = now
 	}

@@ -9,6 +9,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -48,7 +49,8 @@ func NewHTTP(h http.Handler, log *slog.Logger) *HTTP {
 	s.life, s.end = context.WithCancel(context.Background())
 	s.std = &http.Server{
 		Handler: s, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		MaxHeaderValueCount: math.MaxInt32, // the size limits them; user metadata alone may exceed the default
+		ErrorLog:            slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	s.lane = lane.New(s.std)
 	notifyLane := s.std.ConnState
@@ -67,7 +69,7 @@ func NewHTTP(h http.Handler, log *slog.Logger) *HTTP {
 func (s *HTTP) Serve(l net.Listener) error {
 	l = slowListener{l, s.stall}
 	if s.tls != nil {
-		l = tlsListener{l, s.completeTLS(s.tls), s.std}
+		l = tlsListener{l, s.completeTLS(s.tls)}
 	}
 	return NilIfClosed(s.std.Serve(s.lane.Listener(l)))
 }

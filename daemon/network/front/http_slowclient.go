@@ -26,6 +26,7 @@ type slowBody struct {
 	conn    *http.ResponseController
 	stall   time.Duration
 	allowed time.Duration // how long reads may still take
+	begun   bool          // Read was called
 	ended   bool          // a read has failed, or reached the end
 }
 
@@ -41,6 +42,7 @@ func (b *slowBody) Read(p []byte) (int, error) {
 	b.extendDeadline()
 	began := time.Now()
 	n, err := b.ReadCloser.Read(p)
+	b.begun = true
 	b.ended = b.ended || err != nil
 	b.allowed += time.Duration(n)*time.Second/minBodyRate - time.Since(began)
 	return n, err

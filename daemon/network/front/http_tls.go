@@ -2,11 +2,7 @@ package front
 
 import (
 	"crypto/tls"
-	"io"
 	"net"
-	"net/http"
-	"sync/atomic"
-	"time"
 
 	"weedd/volume/base/vnet"
 )
@@ -35,11 +31,10 @@ func (s *HTTP) completeTLS(config *tls.Config) *tls.Config {
 	return complete
 }
 
-// tlsListener accepts connections as tlsConns.
+// tlsListener accepts connections with TLS. http.Server does their handshakes.
 type tlsListener struct {
 	net.Listener
 	config *tls.Config
-	server *http.Server
 }
 
 // Accept implements net.Listener.
@@ -48,78 +43,5 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tlsConn{TLSConn: vnet.NewTLSConn(tls.Server, c, l.config), server: l.server}, nil
+	return vnet.NewTLSConn(tls.Server, c, l.config), nil
 }
-
-// tlsConn is a connection for HTTP/1 with TLS, which can go through the lane. http.Server does its own part
-// of TLS only for a bare tls.Conn: it speaks HTTP/2, and tells a client that has forgotten TLS. So it gets those
-// connections a second time, in that form, and the tlsConn seems to end.
-type tlsConn struct {
-	*vnet.TLSConn
-	server *http.Server
-	passed atomic.Bool // the server has the bare connection
-}
-
-// ConnectionState does the handshake. http.Server calls it before the first Read, in the connection's goroutine.
-func (c *tlsConn) ConnectionState() tls.ConnectionState {
-	_ = c.SetDeadline(time.Now().Add(c.server.ReadHeaderTimeout)) // if it is closed, the handshake fails
-	err := c.Handshake()
-	_ = c.SetDeadline(time.Time{})
-	state := c.TLSConn.ConnectionState()
-	if err != nil || state.NegotiatedProtocol == http2 {
-		c.passBare()
-	}
-	return state
-}
-
-// passBare gives the server the bare connection, unless it has stopped.
-func (c *tlsConn) passBare() {
-	l := &singleListener{conn: c.Conn}
-	_ = c.server.Serve(l) // returns when it asks for a second connection
-	c.passed.Store(l.accepted)
-}
-
-// Read implements net.Conn.
-func (c *tlsConn) Read(b []byte) (int, error) {
-	if c.passed.Load() {
-		return 0, io.EOF
-	}
-	return c.TLSConn.Read(b)
-}
-
-// SetReadDeadline implements net.Conn.
-func (c *tlsConn) SetReadDeadline(t time.Time) error {
-	if c.passed.Load() {
-		return nil
-	}
-	return c.TLSConn.SetReadDeadline(t)
-}
-
-// Close implements net.Conn.
-func (c *tlsConn) Close() error {
-	if c.passed.Load() {
-		return nil
-	}
-	return c.TLSConn.Close()
-}
-
-// singleListener accepts one connection.
-type singleListener struct {
-	conn     net.Conn
-	accepted bool
-}
-
-// Accept implements net.Listener.
-func (l *singleListener) Accept() (net.Conn, error) {
-	if l.accepted {
-		return nil, net.ErrClosed
-	}
-	l.accepted = true
-	return l.conn, nil
-}
-
-// Close implements net.Listener.
-func (l *singleListener) Close() error { return nil }
-
-// Addr implements net.Listener.
-func (l *singleListener) Addr() net.Addr { return l.conn.LocalAddr() }

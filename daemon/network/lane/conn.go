@@ -97,6 +97,14 @@ func (c *conn) awaitClient() (err error) {
 	return err
 }
 
+// noteState takes the state that the server reports.
+func (c *conn) noteState(state http.ConnState) {
+	c.active = state == http.StateActive
+	if state == http.StateHijacked {
+		c.handedOver = true
+	}
+}
+
 // serve answers requests until one comes that the server has to answer. An error ends the
 // connection.
 func (c *conn) serve() error {

@@ -13,14 +13,14 @@
 // So both ways use one handler. All that a lane knows of HTTP is how to read a plain
 // head, count a body of known length, and write a response.
 //
-// It relies on these facts about http.Server (go 1.26, net/http/server.go):
+// It relies on these facts about http.Server (go 1.27, net/http/server.go):
 //   - ConnState is called with StateActive after a head was read, or found to be bad,
 //     and with StateIdle after the response, always before the next Read.
 //   - Between the two, after the whole body, connReader.backgroundRead reads one byte, to
 //     notice a client that hangs up. If it gets 0 bytes and no error, it stops. The lane
 //     returns that when a client has already sent its next request.
 //   - It never reads more for one head or body than the lane gives it.
-//   - It calls a connection's ConnectionState, if that has one, once and before the first Read.
+//   - It calls a connection's HandshakeContext and ConnectionState, if it has them, before the first Read.
 //   - A panic in Read ends the connection and is logged, like a panic in a handler.
 package lane
 
@@ -55,9 +55,9 @@ func New(server *http.Server) *Lane {
 	server.ConnState = func(c net.Conn, state http.ConnState) {
 		switch c := c.(type) {
 		case *conn:
-			c.active = state == http.StateActive
+			c.noteState(state)
 		case secureConn:
-			c.active = state == http.StateActive
+			c.noteState(state)
 		}
 	}
 	server.RegisterOnShutdown(l.closeIdle)
@@ -67,8 +67,8 @@ func New(server *http.Server) *Lane {
 // Set switches the lane on or off. While it is off the server answers all requests.
 func (l *Lane) Set(on bool) { l.off.Store(!on) }
 
-// Listener passes the connections of inner to the server, through the lane. They must
-// carry HTTP/1. Those with TLS must have the methods ConnectionState and CloseWrite of a tls.Conn.
+// Listener passes the connections of inner to the server, through the lane.
+// Those with TLS must have the methods of withTLS.
 func (l *Lane) Listener(inner net.Listener) net.Listener { return listener{inner, l} }
 
 type listener struct {
@@ -91,6 +91,7 @@ func (l listener) Accept() (net.Conn, error) {
 
 // withTLS is what http.Server uses of a connection with TLS.
 type withTLS interface {
+	HandshakeContext(context.Context) error
 	ConnectionState() tls.ConnectionState
 	CloseWrite() error
 }
@@ -102,8 +103,10 @@ type secureConn struct {
 }
 
 // ConnectionState gives the requests of the lane the same state as those of the server.
+// It leaves HTTP/2 to the server.
 func (c secureConn) ConnectionState() tls.ConnectionState {
 	c.tls = new(c.withTLS.ConnectionState())
+	c.handedOver = c.tls.NegotiatedProtocol == "h2"
 	return *c.tls
 }
 
