@@ -259,7 +259,7 @@ func (s *settings) takeACL(document []byte) (bool, error) {
 	return s.ACL != rights.Private, nil
 }
 
-// takeLifecycle takes each rule wholly, or not at all. Fewer rules never delete more.
+// takeLifecycle takes each rule wholly, or not at all. Here, fewer rules never delete more.
 func (s *settings) takeLifecycle(document []byte) (bool, error) {
 	var d struct {
 		XMLName xml.Name `xml:"LifecycleConfiguration"`
@@ -272,6 +272,10 @@ func (s *settings) takeLifecycle(document []byte) (bool, error) {
 	if err := xml.Unmarshal(document, &d); err != nil {
 		return false, err
 	}
+	overruled, err := lifecycle.FindOverruled(document)
+	if err != nil {
+		return false, err
+	}
 	var rules []s3rules.LifecycleRule
 	for i, r := range d.Rule {
 		if r.Filter == nil && r.Prefix == nil { // Garage leaves out an empty one
@@ -279,6 +283,9 @@ func (s *settings) takeLifecycle(document []byte) (bool, error) {
 		}
 		alone := "<LifecycleConfiguration><Rule>" + r.Text + "</Rule></LifecycleConfiguration>"
 		parsed, err := lifecycle.Parse([]byte(alone))
+		if s.isMinIO {
+			err = cmp.Or(err, overruled[i])
+		}
 		if err != nil {
 			s.note("No part of this rule comes. %s The rule: %s", reason(err), r.Text)
 			continue

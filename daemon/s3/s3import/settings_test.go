@@ -174,6 +174,41 @@ func TestALifecycleRuleComesWhollyOrNotAtAll(t *testing.T) {
 	wantNotes(t, s, "<ID>tier</ID>", "<ID>odd</ID>", "rest until")
 }
 
+func TestARuleDoesNotComeIfMinIOPrefersOneThatKeepsMore(t *testing.T) {
+	t.Parallel()
+	rule := func(id, prefix string, kept, days int) string {
+		age := ""
+		if days > 0 {
+			age = fmt.Sprintf("<NoncurrentDays>%d</NoncurrentDays>", days)
+		}
+		return fmt.Sprintf("<Rule><ID>%s</ID><Status>Enabled</Status><Filter><Prefix>%s</Prefix></Filter><NoncurrentVersionExpiration>"+
+			"%s<NewerNoncurrentVersions>%d</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule>", id, prefix, age, kept)
+	}
+	for name, c := range map[string]struct {
+		isMinIO     bool
+		rules, want string
+	}{
+		"a wider one keeps fewer":    {true, rule("a", "x/", 5, 0) + rule("b", "", 1, 0), "a"},
+		"a narrower one keeps fewer": {true, rule("a", "", 5, 0) + rule("b", "x/", 1, 0), "a"},
+		"it keeps them shorter":      {true, rule("a", "x/", 1, 30) + rule("b", "", 1, 7), "a"},
+		"the first does not come":    {true, rule("a", "x/", 200, 0) + rule("b", "", 1, 0), ""},
+		"it keeps more":              {true, rule("a", "x/", 1, 0) + rule("b", "", 5, 0), "ab"},
+		"other prefixes":             {true, rule("a", "x/", 5, 0) + rule("b", "y/", 1, 0), "ab"},
+		"the first is disabled":      {true, strings.Replace(rule("a", "", 5, 0), "En", "Dis", 1) + rule("b", "", 1, 0), "ab"},
+		"another store":              {false, rule("a", "x/", 5, 1) + rule("b", "", 1, 1), "ab"},
+	} {
+		s, err := readSettings(t, c.isMinIO, answers{"lifecycle": "<LifecycleConfiguration>" + c.rules + "</LifecycleConfiguration>"})
+		got := ""
+		for _, r := range s.Lifecycle {
+			got += r.ID
+		}
+		isNoted := strings.Contains(fmt.Sprint(s.notes), `the earlier rule "a" keeps`)
+		if err != nil || got != c.want || isNoted != (got != "ab") {
+			t.Errorf("%s: the rules are %q, want %q; %v; notes %v", name, got, c.want, err, s.notes)
+		}
+	}
+}
+
 func TestAPolicyOfMinIOAdmitsNobodyNewWithoutANote(t *testing.T) {
 	t.Parallel()
 	const reads = `"Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/`

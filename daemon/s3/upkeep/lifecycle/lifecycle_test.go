@@ -167,6 +167,18 @@ func TestARuleOfMinIOMayHaveAnEmptyPrefixBesideItsFilter(t *testing.T) {
 	}
 }
 
+func TestARuleWithoutAnAgeMayNotKeepFewerVersionsThanAnEarlierOne(t *testing.T) {
+	keeps := func(versions, age string) string {
+		return all + "<NoncurrentVersionExpiration>" + age + "<NewerNoncurrentVersions>" + versions + "</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
+	}
+	const day = "<NoncurrentDays>1</NoncurrentDays>"
+	for later, isRefused := range map[string]bool{keeps("1", ""): true, keeps("5", ""): false, keeps("1", day): false} {
+		if _, err := lifecycle.Parse([]byte(document(keeps("5", day), later))); (err != nil) != isRefused {
+			t.Errorf("%s: %v", later, err)
+		}
+	}
+}
+
 func TestARuleOfMinIOWithoutAnAgeGetsOneDay(t *testing.T) {
 	for _, text := range []string{
 		document(all + "<NoncurrentVersionExpiration><NewerNoncurrentVersions>3</NewerNoncurrentVersions></NoncurrentVersionExpiration>"),

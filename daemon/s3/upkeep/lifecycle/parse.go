@@ -30,9 +30,17 @@ func parseXML(document []byte, likeMinIO bool) ([]s3rules.LifecycleRule, error) 
 		return nil, err
 	}
 	if likeMinIO {
-		addWhatMinIOImplies(&top)
+		return readRulesLikeMinIO(&top)
 	}
 	return readRules(&top)
+}
+
+func readRulesLikeMinIO(top *element) ([]s3rules.LifecycleRule, error) {
+	if err := checkOverruled(top); err != nil {
+		return nil, err
+	}
+	addWhatMinIOImplies(top)
+	return readRules(top)
 }
 
 // addWhatMinIOImplies completes the rules that only MinIO allows. One that selects by nothing gets an empty filter.
@@ -79,8 +87,7 @@ func parseXMLOrJSON(document []byte) ([]s3rules.LifecycleRule, error) {
 	if err != nil {
 		return nil, err
 	}
-	addWhatMinIOImplies(top)
-	return readRules(top)
+	return readRulesLikeMinIO(top)
 }
 
 func readRules(top *element) (rules []s3rules.LifecycleRule, err error) {
@@ -203,7 +210,8 @@ func readExpiration(e *element, r *s3rules.LifecycleRule) error {
 
 func readOldVersions(e *element, r *s3rules.LifecycleRule) error {
 	if e != nil && e.child("NoncurrentDays") == nil {
-		return malformed("A NoncurrentVersionExpiration needs NoncurrentDays.")
+		return malformed("A NoncurrentVersionExpiration needs NoncurrentDays. " +
+			"Only a bucket with the mark --like-minio takes NewerNoncurrentVersions alone.")
 	}
 	var errDays, errKept error
 	r.OldVersionDays, errDays = e.child("NoncurrentDays").count()
