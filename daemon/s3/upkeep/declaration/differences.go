@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"weedd/cluster"
 	"weedd/daemon/s3/access/policy"
@@ -37,7 +38,19 @@ func (a *Applier) storedKey(ctx context.Context, declared *metadata.Key) *metada
 		a.opts.Log.Warn("a declared secret has no effect: it was declared before, and its key has been removed or changed since; declare a new secret to get the key back, or remove the declaration", "key", declared.Name)
 		return nil
 	}
+	a.reportSwitchedOff(answer.Key)
 	return answer.Key
+}
+
+// reportSwitchedOff logs if an admin has turned off a key, or its declared access key. No declaration undoes that.
+func (a *Applier) reportSwitchedOff(key *metadata.Key) {
+	const what = "a declared secret does not work, because an admin has turned it off; this command turns it on again"
+	if key != nil && key.Disabled {
+		a.opts.Log.Warn(what, "key", key.Name, "command", "weedd s3 key enable "+operands(key.Name))
+	}
+	if key != nil && key.Inactive {
+		a.opts.Log.Warn(what, "key", key.Name, "command", "weedd s3 key access activate "+operands(key.Name, key.AccessKey))
+	}
 }
 
 // reportOtherAccessKeys logs the other access keys that still work after a key has got a declared secret. Whoever changes a secret
@@ -50,18 +63,21 @@ func (a *Applier) reportOtherAccessKeys(ctx context.Context, name, declared stri
 	for _, other := range answer.Key.AccessKeys() {
 		if other.ID != declared && !other.Inactive {
 			a.opts.Log.Warn("a key has got a new declared secret, but another of its access keys still works, with all its rights; if the old secret has leaked, remove that one too",
-				"key", name, "admin", answer.Key.Admin, "command", removalOf(name, other.ID))
+				"key", name, "admin", answer.Key.Admin, "command", "weedd s3 key access remove "+operands(name, other.ID))
 		}
 	}
 }
 
-// removalOf returns the command that removes an access key.
-func removalOf(name, id string) string {
-	operands := name + " " + volume.ShellQuote(id)
-	if name[0] == '-' || id[0] == '-' {
-		operands = "-- " + operands
+// operands returns words as the operands of a command.
+func operands(words ...string) string {
+	var quoted []string
+	if slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") }) {
+		quoted = []string{"--"}
 	}
-	return "weedd s3 key access remove " + operands
+	for _, word := range words {
+		quoted = append(quoted, volume.ShellQuote(word))
+	}
+	return strings.Join(quoted, " ")
 }
 
 func (a *Applier) reportKey(ctx context.Context, c metadata.Command) {

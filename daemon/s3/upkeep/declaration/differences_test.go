@@ -77,3 +77,30 @@ func TestADeclaredExpectationIsSetOnANewBucketAndAdvisedForAnOldOne(t *testing.T
 		}
 	}
 }
+
+func TestAStartSaysHowToTurnOnADeclaredKey(t *testing.T) {
+	t.Parallel()
+	for advice, turnOff := range map[string]metadata.Command{
+		"weedd s3 key enable declared":               {PutKey: &metadata.PutKey{Key: metadata.Key{Name: KeyName, Disabled: true}, Replace: true}},
+		"weedd s3 key access activate declared root": {SetAccessKey: &metadata.SetAccessKey{Key: KeyName, ID: "root", Inactive: true}},
+	} {
+		store := metatest.New()
+		start := func() string {
+			var log strings.Builder
+			key, _ := NewKey("root", "secret")
+			NewApplier(Options{
+				Declaration: Declaration{Key: key}, Metadata: store, IsOnlyHost: func() bool { return true },
+				Note: func(context.Context, metadata.Report) {}, Log: slog.New(slog.NewTextHandler(&log, nil)),
+			}).Run(t.Context())
+			return log.String()
+		}
+		before := start()
+		turnOff.Caller = admin
+		if _, err := store.Do(t.Context(), turnOff); err != nil {
+			t.Fatal(err)
+		}
+		if after := start(); before != "" || !strings.Contains(after, advice) {
+			t.Errorf("want %s; the first start logs %q, the second %q", advice, before, after)
+		}
+	}
+}
