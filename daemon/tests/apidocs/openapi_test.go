@@ -58,6 +58,7 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3ChangedKey":       reflect.TypeFor[s3admin.ChangedKey](),
 		"S3Buckets":          reflect.TypeFor[s3admin.BucketList](),
 		"S3BucketChange":     reflect.TypeFor[s3admin.BucketChange](),
+		"S3ChangedBucket":    reflect.TypeFor[s3admin.ChangedBucket](),
 		"S3TargetChange":     reflect.TypeFor[s3admin.TargetChange](),
 		"S3ChangedTarget":    reflect.TypeFor[s3admin.ChangedTarget](),
 		"S3Watch":            reflect.TypeFor[s3admin.Watch](),

@@ -139,6 +139,7 @@ func (c BucketChange) apply(b metadata.Bucket) (_ metadata.Bucket, err error) {
 type ChangedBucket struct {
 	Bucket  Bucket `json:"bucket"`
 	Changed bool   `json:"changed"`
+	Existed bool   `json:"existed,omitempty"` // the action Add has found the bucket
 }
 
 func (s server) bucketOf(b metadata.Bucket) Bucket {
@@ -220,7 +221,7 @@ func (s server) changeBucket(ctx context.Context, c BucketChange) (out ChangedBu
 		}
 	}
 	next, err := s.bucket(ctx, c.Name)
-	return ChangedBucket{Bucket: s.bucketOf(next), Changed: len(commands) > 0}, err
+	return ChangedBucket{Bucket: s.bucketOf(next), Changed: len(commands) > 0, Existed: c.Action == Add && !isNew}, err
 }
 
 // CheckMarking returns an error if the mark "like MinIO" would put an object out of reach, or end a denial.

@@ -16,6 +16,7 @@ import (
 	"weedd/daemon/s3/admin/s3admin"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/declaration"
+	"weedd/volume"
 	"weedd/volume/base/textfile"
 )
 
@@ -195,6 +196,10 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		text := outcome("bucket", done.Bucket.Name, action, done.Changed)
+		if done.Existed && done.Changed {
+			text = fmt.Sprintf("bucket %s exists already, with %s, and was changed\n",
+				done.Bucket.Name, volume.Count(done.Bucket.Objects, "object"))
+		}
 		if change.QuotaBytes != nil || change.QuotaObjects != nil {
 			text += fmt.Sprintf("quota: %s\n", describeQuota(done.Bucket))
 		}

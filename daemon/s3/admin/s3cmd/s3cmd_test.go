@@ -203,7 +203,7 @@ func TestKeysAndBucketsAreManaged(t *testing.T) {
 		{line: "key remove app", out: "key app was removed"},
 		{line: "bucket list", out: "public-read - viewer (write)"},
 		{line: "bucket set logs --versioning=false", out: "is so already"},
-		{line: "bucket add logs --versioning" + forAll, out: "was added"},
+		{line: "bucket add logs --versioning" + forAll, out: "exists already, with 0 objects, and was changed"},
 		{line: "bucket set logs --versioning" + forAll, out: "is so already"},
 		{line: "bucket add logs --json", out: `"origins":`},
 		{line: "bucket add logs" + cors("[]"), err: "bucket set changes it"},
