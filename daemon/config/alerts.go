@@ -29,8 +29,8 @@ func parseAddresses(text string) (addresses []channel.Address) {
 	return addresses
 }
 
-// alerts checks the URLs that stand in the configuration. Those in files are checked when they are used, since only
-// the daemon may be able to read them.
+// alerts checks the URLs that stand in the configuration. A file that is missing or wrong only gets a warning, since
+// a store that does not start tells nobody.
 func (c *check) alerts() {
 	for i, to := range c.Alerts.To {
 		if slices.Index(c.Alerts.To, to) < i {
@@ -48,17 +48,4 @@ func (c *check) alerts() {
 			c.complain(heartbeatKey, "%v", err)
 		}
 	}
-}
-
-// alertFiles returns the files with URLs.
-func (c Config) alertFiles() (files []file) {
-	for _, to := range c.Alerts.To {
-		if to.IsFile() {
-			files = append(files, file{alertsToKey, string(to)})
-		}
-	}
-	if c.Alerts.Heartbeat.IsFile() {
-		files = append(files, file{heartbeatKey, string(c.Alerts.Heartbeat)})
-	}
-	return files
 }

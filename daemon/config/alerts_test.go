@@ -43,7 +43,7 @@ func TestNoOutputHasTheURLOfAChannel(t *testing.T) {
 		`too = "h/s3cr3t"`:                              "unknown key",
 		`to = ["https://h/1", "h/s3cr3t"]`:              "channel 2: the URL must begin",
 		`to = ["https://h/s3cr3t", "https://h/s3cr3t"]`: "channel 2 repeats",
-		`to = ["/missing"]`:                             "/missing: file does not exist",
+		`to = ["/missing"]`:                             `to = ["/missing"]`,
 	} {
 		var shown strings.Builder
 		got, err := onHost("127.0.0.1").Parse("weedd.toml", []byte(masterWithAlerts+line))

@@ -207,7 +207,7 @@ func (c Config) credentials() []file {
 		{"tls.cert", c.TLS.Cert}, {"tls.key", c.TLS.Key}, {"grpc.ca", c.GRPC.CA}, {"grpc.cert", c.GRPC.Cert}, {"grpc.key", c.GRPC.Key},
 		{"access.write_key", c.Access.WriteKey}, {"access.read_key", c.Access.ReadKey}, {secretFileKey, c.S3.SecretKeyFile},
 		{encryptionKeyKey, c.S3.EncryptionKey},
-	}, slices.Concat(c.TLS.authorities(), c.S3.issuerFiles(), c.alertFiles())...)
+	}, slices.Concat(c.TLS.authorities(), c.S3.issuerFiles())...)
 }
 
 // access checks the settings for access to the public ports.
