@@ -28,6 +28,8 @@ const CalmDays = 60
 type Forecast struct {
 	IsKnown bool
 	PerDay  float64 // bytes by which the store grows; 0 if it does not
+	// LatelyPerDay is that of the last week alone. It may be an import, so it raises no warning.
+	LatelyPerDay float64
 
 	last    Point     // the latest one that has counted
 	peak    int64     // the most bytes in the week up to it
@@ -53,6 +55,7 @@ func (f Forecast) next(ps Points) Forecast {
 	}
 	f.IsKnown, f.last = true, p
 	f.PerDay = min(dailyRise(peaks), dailyRise(lows)) // either alone may rise by chance in the week beside an import
+	f.LatelyPerDay = max(peaks[0].risePerDay(peaks[1]), 0)
 	f.peak, f.swing = peaks[0].bytes, peaks[1].bytes-lows[1].bytes
 	days := f.DaysLeft(p)
 	switch {
@@ -71,8 +74,11 @@ func (f Forecast) next(ps Points) Forecast {
 const Never = 10 * 365
 
 // DaysLeft returns when a store with the present figures will be full.
-func (f Forecast) DaysLeft(present Point) int {
-	if f.PerDay == 0 {
+func (f Forecast) DaysLeft(present Point) int { return f.DaysLeftAt(f.PerDay, present) }
+
+// DaysLeftAt is DaysLeft for another growth.
+func (f Forecast) DaysLeftAt(perDay float64, present Point) int {
+	if perDay == 0 {
 		return Never
 	}
 	if present.Usable == Unknown {
@@ -81,7 +87,7 @@ func (f Forecast) DaysLeft(present Point) int {
 	// What a regular prune has freed is needed again within the week. What was deleted beyond that is room.
 	pruned := min(max(f.peak-present.Bytes, 0), f.swing)
 	room := max(present.Usable-pruned, 0)
-	return int(min(float64(room)/f.PerDay, Never))
+	return int(min(float64(room)/perDay, Never))
 }
 
 // Warns reports whether a store with the present figures will be full soon. They can only end the warning, so that a
@@ -92,6 +98,10 @@ func (f Forecast) Warns(present Point) bool { return f.warns && f.DaysLeft(prese
 type level struct {
 	bytes int64
 	at    time.Time
+}
+
+func (l level) risePerDay(earlier level) float64 {
+	return float64(l.bytes-earlier.bytes) / (l.at.Sub(earlier.at).Hours() / 24)
 }
 
 // weeklyLevels returns the peaks and the low points of the weeks that are compared, the latest first. It passes over
@@ -115,15 +125,12 @@ func weeklyLevels(ps Points) (peaks, lows []level) {
 
 // dailyRise returns by how much weekly levels usually rise in a day; 0 if they do not.
 func dailyRise(levels []level) float64 {
-	perDay := func(later, earlier level) float64 {
-		return float64(later.bytes-earlier.bytes) / (later.at.Sub(earlier.at).Hours() / 24)
-	}
 	var rates []float64
 	for i := range len(levels) - 1 {
-		rates = append(rates, perDay(levels[i], levels[i+1]))
+		rates = append(rates, levels[i].risePerDay(levels[i+1]))
 	}
 	slices.Sort(rates)
 	usual := rates[len(rates)-growingWeeks]
-	overall := perDay(levels[0], levels[len(levels)-1]) // the lower one with a monthly prune
+	overall := levels[0].risePerDay(levels[len(levels)-1]) // the lower one with a monthly prune
 	return max(min(usual, overall), 0)
 }

@@ -58,17 +58,24 @@ func drawHistory(points history.Points, forecast history.Forecast, present histo
 }
 
 func outlook(f history.Forecast, present history.Point) string {
-	days := f.DaysLeft(present)
-	growth := "The store grows by " + cluster.Bytes(int64(f.PerDay)) + " a day"
+	const clearlyFaster = 1.5
 	switch {
 	case !f.IsKnown:
 		return "A forecast needs three weeks."
+	case f.LatelyPerDay > clearlyFaster*f.PerDay:
+		return "In the last week the store has grown by " + cluster.Bytes(int64(f.LatelyPerDay)) + " a day, which is more than usual. " +
+			"If that goes on, it " + describeRoom(f.DaysLeftAt(f.LatelyPerDay, present))
 	case f.PerDay == 0:
 		return "The store does not grow steadily."
-	case days > 365:
-		return growth + ", and has room for more than a year."
 	}
-	return growth + ", and will be full in about " + plural(max(days, 1), "day") + "."
+	return "The store grows by " + cluster.Bytes(int64(f.PerDay)) + " a day, and " + describeRoom(f.DaysLeft(present))
+}
+
+func describeRoom(days int) string {
+	if days > 365 {
+		return "has room for more than a year."
+	}
+	return "will be full in about " + plural(max(days, 1), "day") + "."
 }
 
 // draw makes a graph with the mean of each step. The line is broken where more than a day has no points.
