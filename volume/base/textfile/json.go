@@ -3,6 +3,7 @@ package textfile
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,11 +18,12 @@ func CheckJSON(text []byte) error {
 		return checkUTF8(text)
 	}
 	// The appended zero is invalid anywhere in JSON. So the error's offset is that of a bad byte even if the text just ends too early.
-	broken, _ := errors.AsType[*json.SyntaxError](json.Unmarshal(append(slices.Clip(text), 0), new(json.RawMessage)))
-	at := int(broken.Offset) - 1
+	ended := jsontext.Value(append(slices.Clip(text), 0))
+	broken, _ := errors.AsType[*jsontext.SyntacticError](ended.Format(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)))
+	at := int(broken.ByteOffset)
 	found, _ := utf8.DecodeRune(text[at:])
 	before := bytes.TrimRight(text[:at], " \t\r\n")
-	reason := fmt.Sprintf("is not valid JSON (%v)", broken)
+	reason := fmt.Sprintf("is not valid JSON (%v)", broken.Err)
 	switch {
 	case len(bytes.TrimSpace(text)) == 0:
 		return &Error{Reason: "is empty"}
@@ -41,7 +43,7 @@ func CheckJSON(text []byte) error {
 		reason = NotUTF8
 	case !unicode.IsPrint(found):
 		reason = fmt.Sprintf("has the invisible character %U, as text from a web page may; delete it, or type a plain space", found)
-	case found > unicode.MaxASCII: // the decoder would show only its first byte
+	case found > unicode.MaxASCII:
 		reason = fmt.Sprintf("has an unexpected %c", found)
 	}
 	return &Error{lineOf(text, at), reason}

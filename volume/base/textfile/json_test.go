@@ -26,7 +26,7 @@ var brokenJSON = map[string]string{
 	"{}\n}":                        "line 2 is not valid JSON (invalid character '}' after top-level value)",
 	"{\n\"a\": True}":              "line 2 is not valid JSON (invalid character 'T'",
 	strings.Repeat("[", 20_000):    "line 1 is not valid JSON",
-	"{\n\"a\": \"C:\\Users\\a\"\n": "line 2 is not valid JSON (invalid character 'U' in string escape code)",
+	"{\n\"a\": \"C:\\Users\\a\"\n": "line 2 is not valid JSON (invalid escape sequence `\\U` in string)",
 }
 
 func TestBrokenJSONGetsItsLineAndItsCause(t *testing.T) {
