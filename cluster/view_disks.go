@@ -14,8 +14,8 @@ import (
 func (v View) IsOneHost() bool {
 	hosts := map[string]bool{}
 	note := func(address string) {
-		if colon := strings.LastIndexByte(address, ':'); colon >= 0 {
-			hosts[address[:colon]] = true
+		if host, _, hasPort := strings.CutLast(address, ":"); hasPort {
+			hosts[host] = true
 		}
 	}
 	for _, n := range v.Nodes {

@@ -13,7 +13,7 @@ func TestACopyIsAvailableWhileItIsInSyncAndThere(t *testing.T) {
 	report := func(copy volume.CopyID, state volume.CopyState) *volume.CopyReport {
 		return &volume.CopyReport{Copy: copy, State: state}
 	}
-	there, gone := []cluster.ViewNode{{Node: volume.Node{ID: "n"}, Alive: true}}, []cluster.ViewNode{{Node: volume.Node{ID: "n"}}}
+	there, gone := []cluster.ViewNode{{ID: "n", Alive: true}}, []cluster.ViewNode{{ID: "n"}}
 	for _, c := range []struct {
 		nodes    []cluster.ViewNode
 		copy     cluster.ViewCopy
@@ -43,7 +43,7 @@ func TestACopyIsAvailableWhileItIsInSyncAndThere(t *testing.T) {
 func TestNodesAreNamedByTheirAddresses(t *testing.T) {
 	t.Parallel()
 	node := func(id volume.NodeID, url string) cluster.ViewNode {
-		return cluster.ViewNode{Node: volume.Node{ID: id, URL: url}}
+		return cluster.ViewNode{ID: id, URL: url}
 	}
 	names := cluster.View{Nodes: []cluster.ViewNode{node("a", "x:8080"), node("a1", "z:8080"), node("b", "y:8080"), node("c", "y:8080"), node("d", "")}}.Names()
 	got := names.Replacer().Replace("node a, node a1, node b, node c, node d")

@@ -31,13 +31,13 @@ func newWorld(t *testing.T) *world {
 	w := &world{
 		view: cluster.View{
 			Masters: []cluster.ViewMaster{{ID: "self", Voter: true}},
-			Nodes:   []cluster.ViewNode{{Node: volume.Node{ID: "self"}, Alive: true}, {Node: volume.Node{ID: "other"}}},
+			Nodes:   []cluster.ViewNode{{ID: "self", Alive: true}, {ID: "other"}},
 			Volumes: []cluster.ViewVolume{{Entry: volume.Entry{Volume: 7, State: volume.StateOpen, Spec: volume.Spec{Placement: twice}}}},
 		},
-		metadata: &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Leader: "other", Members: []cluster.NamesMember{
+		metadata: &cluster.ViewS3{Phase: cluster.NamesOpen, Leader: "other", Members: []cluster.NamesMember{
 			{ID: "self", S3: "a:9000", Alive: true, Voter: true, Current: true},
 			{ID: "other", S3: "b:9000", Alive: true, Voter: true, Current: true},
-		}}},
+		}},
 	}
 	w.setCopies(cluster.CopyAvailable, cluster.CopyAvailable)
 	w.check = catchUpCheck{

@@ -143,7 +143,7 @@ func TestAMemberTakesEntriesAfterASnapshotWhateverItsLogWas(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := &failingLog{fullDisk: fullDisk{InmemStore: raft.NewInmemStore()}}
+				disk := &failingLog{InmemStore: raft.NewInmemStore()}
 				follower, old, next := newLoneFollower(t, raft.NewInmemStore(), func(o *Options) { o.Stores.Logs = disk })
 				failToSend := func(prev logEnd) {
 					disk.full.Store(true)

@@ -244,7 +244,7 @@ func (r *replacement) complain(term uint64) {
 // whether this member is that one.
 func (r *replacement) callElection(others []probeResult) bool {
 	g := r.group
-	all := append(others, probeResult{Member: Member{RaftID: g.raftID}, lastIndex: g.raft.LastIndex()})
+	all := append(others, probeResult{RaftID: g.raftID, lastIndex: g.raft.LastIndex()})
 	slices.SortFunc(all, func(a, b probeResult) int {
 		return cmp.Or(cmp.Compare(b.lastIndex, a.lastIndex), cmp.Compare(a.RaftID, b.RaftID))
 	})

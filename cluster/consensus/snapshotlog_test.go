@@ -89,7 +89,7 @@ func TestAMemberGivesUpOnASnapshotThatStalls(t *testing.T) {
 				rest, frozen := io.Pipe()
 				defer frozen.Close()
 				request := &raft.InstallSnapshotRequest{
-					RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.RaftID()), Addr: []byte(leader.addr)},
+					ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.RaftID()), Addr: []byte(leader.addr),
 					SnapshotVersion: 1, Term: leader.raft.CurrentTerm() - termsBehind, LastLogIndex: 1000, Size: 1 << 20,
 					Configuration: raft.EncodeConfiguration(leader.raft.GetConfiguration().Configuration()),
 				}

@@ -363,7 +363,7 @@ func (s *stream) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.track(&incoming{outgoing: outgoing{Conn: conn, stream: s}})
+	return s.track(&incoming{Conn: conn, stream: s})
 }
 
 // track remembers conn, so that closeConns can close it. After closeConns it closes conn at once.

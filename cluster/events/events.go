@@ -233,7 +233,7 @@ func (l *Log) renameFormerDisksLocked(present map[volume.NodeID]string) {
 func (l *Log) updateMetadataLocked() {
 	var v cluster.View
 	for id, addr := range l.nodes {
-		v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id, URL: addr}})
+		v.Nodes = append(v.Nodes, cluster.ViewNode{ID: id, URL: addr})
 	}
 	l.names = v.Names()
 	l.texts = l.names.Replacer()

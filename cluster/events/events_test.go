@@ -238,7 +238,7 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 				v.Volumes = []cluster.ViewVolume{{Entry: volume.Entry{Volume: 7}, Copies: []cluster.ViewCopy{{Node: "b", Report: &volume.CopyReport{Mended: mended}}}}}
 			}
 		}
-		view := cluster.View{Nodes: []cluster.ViewNode{{Node: volume.Node{ID: "a", URL: "10.0.0.1:8080"}}}}
+		view := cluster.View{Nodes: []cluster.ViewNode{{ID: "a", URL: "10.0.0.1:8080"}}}
 		var before []cluster.ViewProblem
 		for _, s := range []struct {
 			name string

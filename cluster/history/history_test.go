@@ -77,7 +77,7 @@ func TestAPointHasNoUsableSpaceDuringAFault(t *testing.T) {
 		"a disk is full": {full, 500},
 		"a rebuild runs": {func(v *cluster.View) { v.Repair.Copies = 1 }, Unknown},
 	} {
-		node := cluster.ViewNode{Node: volume.Node{ID: "a"}, Alive: true}
+		node := cluster.ViewNode{ID: "a", Alive: true}
 		node.Disks = []volume.DiskReport{{Dir: "/d", AllB: 1}}
 		files := cluster.ViewGroup{Files: 9, Deleted: 2, Bytes: 100, Garbage: 10}
 		blobs := cluster.ViewGroup{Files: 50, Bytes: 1000}

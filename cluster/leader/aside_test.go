@@ -11,7 +11,7 @@ import (
 // They share one line.
 func TestWhatWasMovedAsideIsOneLine(t *testing.T) {
 	t.Parallel()
-	n := cluster.ViewNode{Node: volume.Node{ID: "a"}, Aside: []volume.SetAside{{Path: "/d/7.dat", Reason: "torn"}}}
+	n := cluster.ViewNode{ID: "a", Aside: []volume.SetAside{{Path: "/d/7.dat", Reason: "torn"}}}
 	for range 100 {
 		n.Aside = append(n.Aside, volume.SetAside{Path: "/d/aside/1", Reason: "replaced", Moved: true})
 	}

@@ -69,7 +69,7 @@ func describeHolders(f placement.NotAdopted) string {
 func explainForeign(f placement.NotAdopted) cluster.Explanation {
 	x := cluster.Explanation{Entry: *f.Entry, Waits: []string{f.Why}}
 	for _, c := range f.Copies {
-		x.Copies = append(x.Copies, cluster.ExplainedCopy{Holder: volume.Holder{Node: c.Node}, Role: "not adopted",
+		x.Copies = append(x.Copies, cluster.ExplainedCopy{Node: c.Node, Role: "not adopted",
 			State: fmt.Sprintf("%d bytes in %s; %s", c.Report.Size, c.Report.Dir, c.Report.Reason)})
 	}
 	return x

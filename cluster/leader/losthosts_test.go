@@ -10,7 +10,7 @@ import (
 
 func TestTheAddressOfALostHostDoesNotMeanTheNodeThatHasItNow(t *testing.T) {
 	t.Parallel()
-	nodes := []placement.Node{{Node: volume.Node{ID: "lost", URL: "a:8080"}}, {Node: volume.Node{ID: "moved", URL: "a:8080"}, Alive: true}}
+	nodes := []placement.Node{{ID: "lost", URL: "a:8080"}, {ID: "moved", URL: "a:8080", Alive: true}}
 	if lost := resolveLostHosts([]string{"a"}, nodes); lost.Hosts != 1 || !slices.Equal(lost.Nodes, []volume.NodeID{"lost"}) {
 		t.Errorf("%+v", lost)
 	}

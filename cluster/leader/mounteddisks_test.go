@@ -34,7 +34,7 @@ func TestNoLossIsOfferedWhileAMountedDiskMayHaveTheBytes(t *testing.T) {
 		"a blank disk":            {disks{member(cluster.DiskWorking), further("/b", cluster.DiskBlank)}, acceptLossCommand, removal},
 	} {
 		v := &cluster.View{Disks: &cluster.HostDisks{Disks: c.disks}, S3: &cluster.ViewS3{}, Summary: &cluster.ViewSummary{}}
-		v.S3.Contents = &cluster.S3Contents{S3Sweep: cluster.S3Sweep{Lost: &cluster.S3Loss{Blobs: 1}}}
+		v.S3.Contents = &cluster.S3Contents{Lost: &cluster.S3Loss{Blobs: 1}}
 		problems := append(lostObjectProblems(v), cluster.ViewProblem{Type: string(filesLost), Command: removal})
 		problems = (&adviser{view: v, catalog: new(catalog.Catalog)}).withDiskProblems(problems)
 		objects, files := problems[len(problems)-2], problems[len(problems)-1]

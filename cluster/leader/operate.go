@@ -233,11 +233,11 @@ func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (cluster.V
 	}
 	for _, d := range v.Disks.Faulty() { // one without copies may be known only from the labels
 		if name == string(d.Node) || name == d.Path {
-			return cluster.ViewNode{Node: volume.Node{ID: d.Node}}, nil
+			return cluster.ViewNode{ID: d.Node}, nil
 		}
 	}
 	if undo && slices.ContainsFunc(cat.Drains(), func(d catalog.Drain) bool { return string(d.Node) == name }) {
-		return cluster.ViewNode{Node: volume.Node{ID: volume.NodeID(name)}}, nil
+		return cluster.ViewNode{ID: volume.NodeID(name)}, nil
 	}
 	known := slices.Sorted(maps.Values(v.Names()))
 	what := "no volume server"

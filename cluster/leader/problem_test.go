@@ -13,7 +13,7 @@ import (
 func TestProblemsComeWithTheCommandThatEndsThem(t *testing.T) {
 	t.Parallel()
 	node := func(url string, edit func(*cluster.ViewNode)) cluster.ViewNode {
-		n := cluster.ViewNode{Node: volume.Node{ID: volume.NodeID(url), URL: url}, Alive: true, Ready: true}
+		n := cluster.ViewNode{ID: volume.NodeID(url), URL: url, Alive: true, Ready: true}
 		edit(&n)
 		return n
 	}
@@ -41,7 +41,7 @@ func TestProblemsComeWithTheCommandThatEndsThem(t *testing.T) {
 func TestTheAdviceOnLostFilesNamesACopyThatIsSetAside(t *testing.T) {
 	t.Parallel()
 	aside := volume.SetAside{Path: "/d/aside/7-1", Volume: 7, Moved: true}
-	a := adviser{view: &cluster.View{Nodes: []cluster.ViewNode{{Node: volume.Node{URL: "b:8080"}, Aside: []volume.SetAside{aside}}}}}
+	a := adviser{view: &cluster.View{Nodes: []cluster.ViewNode{{URL: "b:8080", Aside: []volume.SetAside{aside}}}}}
 	for id, want := range map[volume.ID]bool{7: true, 8: false} {
 		p := a.adviseOnLostFiles(cluster.ViewProblem{}, &volume.Entry{Volume: id}, []string{"7,01637037d6"})
 		namesFolder := strings.Contains(p.What, "/d/aside/7-1 is set aside on volume server b:8080")

@@ -108,7 +108,7 @@ func beingImported(s *cluster.ViewS3) {
 }
 
 func wholeS3() *cluster.ViewS3 {
-	s := &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Store: s3Store, Leader: "m1", Contents: &cluster.S3Contents{}}}
+	s := &cluster.ViewS3{Phase: cluster.NamesOpen, Store: s3Store, Leader: "m1", Contents: &cluster.S3Contents{}}
 	for _, id := range []volume.NodeID{"m1", "m2", "m3"} {
 		s.Members = append(s.Members, cluster.NamesMember{ID: id, Address: string(id) + ":9333", S3: string(id) + ":8333", Alive: true, Voter: true, Current: true})
 	}

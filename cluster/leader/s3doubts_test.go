@@ -26,7 +26,7 @@ func TestDamagedBlobIsNamedOnlyIfItKeepsACopyFromJoining(t *testing.T) {
 		state := cluster.NamesState{Store: store, Contents: &cluster.S3Contents{}}
 		state.Contents.Lost = &cluster.S3Loss{Known: true}
 		a := adviser{view: &cluster.View{S3: &cluster.ViewS3{NamesState: state}}}
-		a.observed.Nodes = []placement.Node{{Node: volume.Node{ID: c.oldNode}, RefusesDamage: true}}
+		a.observed.Nodes = []placement.Node{{ID: c.oldNode, RefusesDamage: true}}
 		e := &volume.Entry{
 			Volume: 1, Spec: volume.Spec{Collection: volume.ReservedCollection(store), Placement: 1},
 			Primary: "a", InSync: []volume.Holder{{Node: "a", Copy: 1}}, Joining: c.joining,
@@ -70,7 +70,7 @@ func TestNoFileIsGivenUpForDamageInACopyThatIsBeingReplaced(t *testing.T) {
 func TestDamageInTheDataOfAnEarlierStoreIsNoError(t *testing.T) {
 	const present, earlier = "424d08235c01e8d9", "47022cca75baca92"
 	contents := &cluster.S3Contents{Recovered: true, Losses: []cluster.NamesLoss{{Store: earlier}, {Store: present}}}
-	a := adviser{view: &cluster.View{S3: &cluster.ViewS3{NamesState: cluster.NamesState{Store: present, Contents: contents}}}}
+	a := adviser{view: &cluster.View{S3: &cluster.ViewS3{Store: present, Contents: contents}}}
 	for store, want := range map[string]string{present: cluster.SeverityError, earlier: cluster.SeverityInfo} {
 		e := &volume.Entry{Volume: 1, Spec: volume.Spec{Collection: volume.ReservedCollection(store)}, Primary: "a", InSync: []volume.Holder{{Node: "a", Copy: 1}}}
 		got := a.damagedRecordProblems("a", &volume.CopyReport{Volume: 1, Damaged: 1, BadFiles: "1,c00898d0544f"}, e)

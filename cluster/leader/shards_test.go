@@ -22,7 +22,7 @@ func volumeInShards() (placement.View, *placement.Volume) {
 		e.InSync, e.Coding.Parts = append(e.InSync, h), append(e.Coding.Parts, volume.Part{Copy: h.Copy, Shards: part})
 		vol.Copies = append(vol.Copies, placement.Copy{Node: id, Report: &volume.CopyReport{Volume: 7, Copy: h.Copy, State: volume.CopyHealthy,
 			Shards: volume.Shards{Here: part, Data: 4, Parity: 2, End: 1000}}})
-		v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: id}, Alive: true, Ready: true, SupportsShards: true})
+		v.Nodes = append(v.Nodes, placement.Node{ID: id, Alive: true, Ready: true, SupportsShards: true})
 	}
 	return v, vol
 }

@@ -14,7 +14,7 @@ func TestShardsCanTakeOnlyTheRoomThatEnoughNodesHave(t *testing.T) {
 	for want, free := range map[int64][]uint64{30: {100, 10, 10}, 6: {100, 100, 100, 100, 1, 1}, 66: {10, 10, 10, 10, 10, 10, 10}} {
 		nodes := []cluster.ViewNode{{}} // a dead one
 		for i, bytes := range free {
-			nodes = append(nodes, cluster.ViewNode{Node: volume.Node{ID: volume.NodeID('a' + rune(i))}, Alive: true, Disks: []volume.DiskReport{{FreeB: bytes}}})
+			nodes = append(nodes, cluster.ViewNode{ID: volume.NodeID('a' + rune(i)), Alive: true, Disks: []volume.DiskReport{{FreeB: bytes}}})
 		}
 		if got := new(spaceState).sum(nodes, volume.Spec{Placement: 1}, drains{}.of).Even; got != want {
 			t.Errorf("%v: %d, want %d", free, got, want)
@@ -30,7 +30,7 @@ func TestWhatIsDrainedHasNoUsableSpace(t *testing.T) {
 	t.Parallel()
 	var nodes []cluster.ViewNode
 	for _, id := range []volume.NodeID{"a", "b", "c"} {
-		nodes = append(nodes, cluster.ViewNode{Node: volume.Node{ID: id}, Alive: true, Disks: []volume.DiskReport{{Dir: "/1", FreeB: 10}, {Dir: "/2", FreeB: 10}}})
+		nodes = append(nodes, cluster.ViewNode{ID: id, Alive: true, Disks: []volume.DiskReport{{Dir: "/1", FreeB: 10}, {Dir: "/2", FreeB: 10}}})
 	}
 	for want, drained := range map[int64]drains{30: {}, 25: {"a": {Dirs: []string{"/2"}}}, 20: {"a": {Node: true}}} {
 		if got := new(spaceState).sum(nodes, volume.Spec{Placement: 1}, drained.of).Usable; got != want {

@@ -61,7 +61,7 @@ func newTold(t testing.TB, n int) (mastergrpc.Options, *told) {
 	o.Master = m
 	for i, id := range []volume.NodeID{"a", "b", "c", "gone"} {
 		m.view.Nodes = append(m.view.Nodes, cluster.ViewNode{Alive: id != "gone", Ready: true,
-			Node:  volume.Node{ID: id, URL: string(id) + ":8080", GRPC: 18080 + i, DataCenter: "dc" + string("121"[i%3]), Rack: "r"},
+			ID: id, URL: string(id) + ":8080", GRPC: 18080 + i, DataCenter: "dc" + string("121"[i%3]), Rack: "r",
 			Disks: []volume.DiskReport{{Dir: "/hdd", Max: 2 * n, AllB: 1000, FreeB: 300}, {Dir: "/more", Max: 3, AllB: 10, FreeB: 10}, {Dir: "/ssd", Disk: "ssd", Max: 5}}})
 	}
 	for id := volume.ID(1); id <= volume.ID(n); id++ {
@@ -76,7 +76,7 @@ func newTold(t testing.TB, n int) (mastergrpc.Options, *told) {
 		}
 		m.view.Volumes = append(m.view.Volumes, vol)
 	}
-	coded := cluster.ViewForeign{ViewVolume: cluster.ViewVolume{Entry: volume.Entry{Volume: 1_000_000, Spec: volume.Spec{Collection: "old"}}}}
+	coded := cluster.ViewForeign{Entry: volume.Entry{Volume: 1_000_000, Spec: volume.Spec{Collection: "old"}}}
 	for node, here := range map[volume.NodeID]uint32{"b": 0b0011, "c": 0b0110} {
 		coded.Copies = append(coded.Copies, cluster.ViewCopy{Node: node, Report: &volume.CopyReport{
 			Volume: 1_000_000, Spec: coded.Entry.Spec, Size: 1000, Files: 5, Dir: "/hdd", Shards: volume.Shards{Here: here, Data: 10, Parity: 4, Length: 100, Run: 8}}})

@@ -44,7 +44,7 @@ func threeHosts(volumes, collections int) cluster.View {
 	for i := range 3 {
 		id := cluster.NodeID(fmt.Sprintf("n%d", i+1))
 		v.Masters = append(v.Masters, cluster.ViewMaster{ID: id, Address: fmt.Sprintf("10.0.0.1%d:9333", i+1), Voter: true, Alive: true, Leader: i == 0})
-		n := cluster.ViewNode{Node: volume.Node{ID: id, URL: fmt.Sprintf("10.0.0.1%d:8080", i+1), DataCenter: "dc1", Rack: fmt.Sprintf("rack%d", i+1)}, Alive: true, Ready: true, LastReportMS: 400}
+		n := cluster.ViewNode{ID: id, URL: fmt.Sprintf("10.0.0.1%d:8080", i+1), DataCenter: "dc1", Rack: fmt.Sprintf("rack%d", i+1), Alive: true, Ready: true, LastReportMS: 400}
 		n.PublicURL = n.URL
 		for _, dir := range []string{"/mnt/disk1", "/mnt/disk2"} {
 			n.Disks = append(n.Disks, volume.DiskReport{Dir: dir, Max: 100, AllB: 4 << 40, FreeB: uint64(2600-200*i) << 30, Device: string(id) + dir})
@@ -267,7 +267,7 @@ func TestThePageOfAStoreWithS3AloneLeadsWithObjects(t *testing.T) {
 		for i, name := range c.collections {
 			v.Volumes[i].Entry.Spec.Collection = name
 		}
-		v.S3 = &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Leader: "n1", Contents: &cluster.S3Contents{Objects: 24, Buckets: 3}}}
+		v.S3 = &cluster.ViewS3{Phase: cluster.NamesOpen, Leader: "n1", Contents: &cluster.S3Contents{Objects: 24, Buckets: 3}}
 		s := newSingle(t, func(o *masterhttp.Options) {
 			o.Master, o.Access.S3Only, o.Access.AdminToken = viewer{o.Master, v}, c.s3Only, "secret"
 		})

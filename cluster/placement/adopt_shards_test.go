@@ -69,7 +69,7 @@ func TestDecodings(t *testing.T) {
 	} {
 		v := placement.View{Strays: tt.strays}
 		for _, id := range []volume.NodeID{"a", "b", "c"} {
-			n := placement.Node{Node: volume.Node{ID: id}, Alive: true, Ready: true, Reported: true, Disks: []volume.DiskReport{{Dir: "/d", Max: 9, FreeB: 5000}}}
+			n := placement.Node{ID: id, Alive: true, Ready: true, Reported: true, Disks: []volume.DiskReport{{Dir: "/d", Max: 9, FreeB: 5000}}}
 			if tt.node != nil {
 				tt.node(id, &n)
 			}

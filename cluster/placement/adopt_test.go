@@ -104,11 +104,11 @@ func TestAdoptions(t *testing.T) {
 			t.Parallel()
 			v := placement.View{Strays: tt.strays}
 			for _, id := range []volume.NodeID{"a", "b", "c"} {
-				v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: id}, Alive: true, Ready: true, Reported: id != "c" || !tt.silent})
+				v.Nodes = append(v.Nodes, placement.Node{ID: id, Alive: true, Ready: true, Reported: id != "c" || !tt.silent})
 			}
-			v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: "d"}, AwayFor: time.Hour})
+			v.Nodes = append(v.Nodes, placement.Node{ID: "d", AwayFor: time.Hour})
 			if tt.away {
-				v.Nodes[2] = placement.Node{Node: volume.Node{ID: "c"}, AwayFor: time.Minute}
+				v.Nodes[2] = placement.Node{ID: "c", AwayFor: time.Minute}
 			}
 			if tt.entry != nil {
 				v.Volumes = []placement.Volume{{Entry: tt.entry, Copies: tt.copies}}
@@ -148,7 +148,7 @@ func TestARestoreTakesTheNumbersThatAnAdoptionTakes(t *testing.T) {
 	for _, id := range []volume.ID{catalog.MaxAdoptedID, catalog.MaxAdoptedID + 1} {
 		b := cluster.RestoreVolume{Volume: id, Origin: "old"}
 		b.Restoring.Adopted = true
-		req := placement.RestoreRequest{Restore: cluster.Restore{Cluster: "old", Volumes: []cluster.RestoreVolume{b}}}
+		req := placement.RestoreRequest{Cluster: "old", Volumes: []cluster.RestoreVolume{b}}
 		plan, err := placement.PlanRestore(v, catalog.New(), placement.Settings{}, req)
 		if err != nil {
 			t.Fatal(err)

@@ -16,7 +16,7 @@ func TestNothingWaitsForADrainedNodeThatWasNeverMet(t *testing.T) {
 	t.Parallel()
 	full := node("a/r/1", 0)
 	full.SupportsRestore = true
-	unmet := placement.Node{Node: volume.Node{ID: "2"}, AwayFor: 1}
+	unmet := placement.Node{ID: "2", AwayFor: 1}
 	for _, isDrained := range []bool{false, true} {
 		unmet.Drain.Node = isDrained
 		v := placement.View{Nodes: []placement.Node{full, unmet}}

@@ -53,7 +53,7 @@ func TestABusyNodeWithOldFilesIsWaitedFor(t *testing.T) {
 	disks := []volume.DiskReport{{Max: 100}}
 	v := placement.View{Nodes: []placement.Node{}}
 	for _, id := range []volume.NodeID{"a", "b", "c"} {
-		v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: id}, Alive: true, Ready: true, Reported: true, Disks: disks})
+		v.Nodes = append(v.Nodes, placement.Node{ID: id, Alive: true, Ready: true, Reported: true, Disks: disks})
 	}
 	for id := volume.ID(1); id <= 5; id++ {
 		old := foreignStray("b", 5, func(r *volume.CopyReport) { r.Volume = id })
@@ -101,7 +101,7 @@ func TestWhenFilesThatAreLeftOverGo(t *testing.T) {
 	} {
 		v := placement.View{Strays: []placement.Stray{tt.stray}}
 		for _, id := range []volume.NodeID{"a", "b", "c"} {
-			v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: id}, Alive: id != tt.away, Ready: id != tt.away, Reported: true, Disks: []volume.DiskReport{{Max: 9}}})
+			v.Nodes = append(v.Nodes, placement.Node{ID: id, Alive: id != tt.away, Ready: id != tt.away, Reported: true, Disks: []volume.DiskReport{{Max: 9}}})
 		}
 		if tt.entry != nil {
 			v.Volumes = []placement.Volume{{Entry: tt.entry}}
@@ -120,7 +120,7 @@ func TestCopiesThatAnotherProgramWroteToAreLeftAlone(t *testing.T) {
 	e := &volume.Entry{Volume: 7, Spec: volume.Spec{Placement: 1}, State: volume.StateFull, Epoch: 3, Version: 4, Primary: "a", InSync: []volume.Holder{{Node: "a", Copy: 1}, {Node: "b", Copy: 2}}}
 	v := placement.View{Volumes: []placement.Volume{{Entry: e, Copies: []placement.Copy{{Node: "a", Report: &volume.CopyReport{Volume: 7, Copy: 1, State: volume.CopyLost, Changed: true}}}}}}
 	for _, id := range []volume.NodeID{"a", "b", "c"} {
-		v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: id}, Alive: true, Ready: true, Reported: true, Disks: []volume.DiskReport{{Max: 9}}})
+		v.Nodes = append(v.Nodes, placement.Node{ID: id, Alive: true, Ready: true, Reported: true, Disks: []volume.DiskReport{{Max: 9}}})
 	}
 	if steps := placement.Reconcile(v, placement.Settings{}); len(steps) > 0 {
 		t.Errorf("%+v", steps)

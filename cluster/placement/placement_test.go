@@ -20,7 +20,7 @@ import (
 // node returns a ready node; where is "dc/rack/id".
 func node(where string, slots int) placement.Node {
 	p := strings.Split(where, "/")
-	return placement.Node{Node: volume.Node{ID: volume.NodeID(p[2]), DataCenter: p[0], Rack: p[1]}, Alive: true, Ready: true,
+	return placement.Node{ID: volume.NodeID(p[2]), DataCenter: p[0], Rack: p[1], Alive: true, Ready: true,
 		Disks: []volume.DiskReport{{Dir: "/d", Max: slots}}}
 }
 
@@ -87,7 +87,7 @@ func TestChoose(t *testing.T) {
 		{"no nodes at all", nil, "000", placement.GrowRequest{}, "no volume server is ready", placement.ErrAway},
 		{"the only node is away", []placement.Node{gone(node("a/r/1", 9), 1)}, "000", placement.GrowRequest{}, "1 is down", placement.ErrAway},
 		{"the data center asked for is away", append(nodes("a/r/1"), gone(node("b/r/2", 9), 1)), "000", placement.GrowRequest{DataCenter: "b"}, `data center "b"`, placement.ErrAway},
-		{"a node that nobody has met may be anywhere", append(nodes("a/r/1"), placement.Node{Node: volume.Node{ID: "2"}, AwayFor: 1}), "000", placement.GrowRequest{DataCenter: "b"}, `data center "b"`, placement.ErrAway},
+		{"a node that nobody has met may be anywhere", append(nodes("a/r/1"), placement.Node{ID: "2", AwayFor: 1}), "000", placement.GrowRequest{DataCenter: "b"}, `data center "b"`, placement.ErrAway},
 		{"a second node is starting", append(nodes("a/r/1"), starting(node("a/r/2", 9))), "001", placement.GrowRequest{}, "needs 2 nodes", placement.ErrAway},
 		{"the node with room is away", []placement.Node{node("a/r/1", 0), gone(node("a/r/2", 9), 1)}, "000", placement.GrowRequest{}, "0 of 0 volume slots are used", placement.ErrAway},
 		{"a node that is being drained is missed", append(nodes("a/r/1"), drained(node("a/r/2", 9))), "001", placement.GrowRequest{}, "1 is being drained", volume.ErrNoSpace},
@@ -771,7 +771,7 @@ func TestAVolumeGetsNoNewFilesWhileADiskOfItsCopiesIsFull(t *testing.T) {
 		}
 		v := placement.View{Volumes: []placement.Volume{vol}}
 		for _, h := range e.InSync {
-			v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: h.Node}, Alive: true, Ready: true})
+			v.Nodes = append(v.Nodes, placement.Node{ID: h.Node, Alive: true, Ready: true})
 		}
 		return v
 	}
@@ -813,8 +813,8 @@ func TestANodeWithForeignFilesGetsNoCopyOfTheirVolume(t *testing.T) {
 		InSync: []volume.Holder{{Node: "a", Copy: 1}}}
 	disks := []volume.DiskReport{{Dir: "/d", Max: 10}}
 	v := placement.View{Volumes: []placement.Volume{{Entry: e}}, Nodes: []placement.Node{
-		{Node: volume.Node{ID: "a"}, Alive: true, Ready: true, Disks: disks},
-		{Node: volume.Node{ID: "b"}, Alive: true, Ready: true, Disks: disks, Blocked: []volume.ID{6, 7}},
+		{ID: "a", Alive: true, Ready: true, Disks: disks},
+		{ID: "b", Alive: true, Ready: true, Disks: disks, Blocked: []volume.ID{6, 7}},
 	}}
 	if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 0 {
 		t.Errorf("steps: %+v", steps)

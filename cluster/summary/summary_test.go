@@ -19,7 +19,7 @@ func randomView(seed uint64) cluster.View {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	var v cluster.View
 	for i := range 4 {
-		v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: cluster.NodeID(fmt.Sprint("n", i)), URL: fmt.Sprintf("Host-%c:80", 'a'+i)}, Alive: i > 0})
+		v.Nodes = append(v.Nodes, cluster.ViewNode{ID: cluster.NodeID(fmt.Sprint("n", i)), URL: fmt.Sprintf("Host-%c:80", 'a'+i), Alive: i > 0})
 	}
 	for id := volume.ID(1); id <= 60; id++ {
 		vol := cluster.ViewVolume{Entry: volume.Entry{Volume: id, Epoch: 1, State: []volume.State{volume.StateOpen, volume.StateFull, volume.StateNew}[rnd.IntN(3)],

@@ -112,7 +112,7 @@ func (l *Log) openCursors(ctx context.Context, pages int) (h cursors, err error)
 		if p.index == nil {
 			continue
 		}
-		c := &cursor{liveRow: liveRow{part: i, number: -1, unproven: unproven}, index: p.index}
+		c := &cursor{part: i, number: -1, unproven: unproven, index: p.index}
 		if ok, err := c.next(pages); err != nil {
 			return nil, err
 		} else if ok {

@@ -173,9 +173,9 @@ var weedInstead = map[string]string{
 func weedMasters(list string) []string {
 	masters := strings.Split(list, ",")
 	for i, m := range masters {
-		if colon := strings.LastIndexByte(m, ':'); colon >= 0 {
-			port, _, _ := strings.Cut(m[colon:], ".")
-			masters[i] = m[:colon] + port
+		if host, ports, hasPort := strings.CutLast(m, ":"); hasPort {
+			port, _, _ := strings.Cut(ports, ".")
+			masters[i] = host + ":" + port
 		}
 	}
 	return masters

@@ -61,7 +61,7 @@ func (s S3) ReadSecret() (string, error) {
 
 // DeclaresKey reports whether env gives an access key, by weedd's variable or by MinIO's, or a declaration.
 func DeclaresKey(env []string) bool {
-	in := input{Loader: Loader{Env: env}}
+	in := input{Env: env}
 	return in.isAnySet(in.variable(accessKeyKey), in.variable(declarationKey), minioRoot.user, minioOlder.user)
 }
 
@@ -78,7 +78,7 @@ func VariableWithoutKey(env []string) string {
 
 // SetsS3 reports whether env turns S3 on by a key of its section.
 func SetsS3(env []string) bool {
-	in := input{Loader: Loader{Env: env}}
+	in := input{Env: env}
 	isOfS3 := func(pair string) bool { return strings.HasPrefix(pair, envPrefix+"S3_") }
 	return slices.ContainsFunc(env, isOfS3) && in.text(in.variable("s3.http")) != "0"
 }

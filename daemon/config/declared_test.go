@@ -67,13 +67,13 @@ func TestAFaultyDeclarationIsRefusedWithoutItsSecret(t *testing.T) {
 		"contradicts WEEDD_S3_SECRET_KEY":                                                     {key, "WEEDD_S3_SECRET_KEY=s3c", "WEEDD_S3_SECRET_KEY_FILE=/a"},
 		"s3.secret_key_file: names no file":                                                   {key, "WEEDD_S3_SECRET_KEY_FILE=s3c"},
 		"MINIO_ROOT_PASSWORD: A secret must have":                                             {key, "MINIO_ROOT_PASSWORD=s3cü"},
-		"names no file; put":                                                                  {"WEEDD_S3_SECRET_KEY_FILE=/s3c" + strings.Repeat("a", 36)},
-		"An access key must have":                                                             {"WEEDD_S3_ACCESS_KEY=a b", "WEEDD_S3_SECRET_KEY=s3c"},
-		"/run/secrets/no-such-secret: no such file":                                           {key, "MINIO_ROOT_PASSWORD_FILE=no-such-secret"},
-		`MINIO_DEFAULT_BUCKETS: s3.buckets: "aaa:policy" has an unknown policy`:               {"MINIO_DEFAULT_BUCKETS=aaa:policy"},
-		"s3.admin: is about the key of s3.access_key":                                         {"WEEDD_S3_ADMIN=true"},
-		`The bucket name "A" must`:                                                            {"WEEDD_S3_BUCKETS=A"},
-		`"aaa" is listed twice`:                                                               {"WEEDD_S3_BUCKETS=aaa,aaa:public"},
+		"names no file; put":                        {"WEEDD_S3_SECRET_KEY_FILE=/s3c" + strings.Repeat("a", 36)},
+		"An access key must have":                   {"WEEDD_S3_ACCESS_KEY=a b", "WEEDD_S3_SECRET_KEY=s3c"},
+		"/run/secrets/no-such-secret: no such file": {key, "MINIO_ROOT_PASSWORD_FILE=no-such-secret"},
+		`MINIO_DEFAULT_BUCKETS: s3.buckets: "aaa:policy" has an unknown policy`: {"MINIO_DEFAULT_BUCKETS=aaa:policy"},
+		"s3.admin: is about the key of s3.access_key":                           {"WEEDD_S3_ADMIN=true"},
+		`The bucket name "A" must`:                                              {"WEEDD_S3_BUCKETS=A"},
+		`"aaa" is listed twice`:                                                 {"WEEDD_S3_BUCKETS=aaa,aaa:public"},
 	} {
 		if _, err := byVariables(env...); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3c") {
 			t.Errorf("%q: %v, want %s", env, err, want)

@@ -36,7 +36,7 @@ const variables = "the environment"
 // Locate returns the file for Load: the named one, or that of PathVariable, or else fallback. If that
 // does not exist and env sets the roles, it returns Variables.
 func Locate(named, fallback string, env []string) string {
-	in := input{Loader: Loader{Env: env}}
+	in := input{Env: env}
 	if path := cmp.Or(named, Getenv(env, PathVariable)); path != "" {
 		return path
 	}

@@ -368,8 +368,7 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 			l := onHost("127.0.0.1", "192.168.100.117")
 			l.Env = tc.env
 			_, err := l.Parse("weedd.toml", []byte(tc.text))
-			var faults *Error
-			if !errors.As(err, &faults) {
+			if _, ok := errors.AsType[*Error](err); !ok {
 				t.Fatalf("got %v, want complaints", err)
 			}
 			if got, want := err.Error(), strings.Join(tc.want, "\n"); got != want {
@@ -450,7 +449,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"master.default_replication": {"011", volume.Placement(11)}, "master.require_two_copies": {"true", true}, "master.writable_volumes": {"9", 9}, "master.repair_after": {"90s", 90 * time.Second},
 		"master.repair_copies": {"8", 8}, "master.collections": {"70", 70}, "volume.repair_rate": {"5MiB", 5 * MiB}, "master.adopt": {"false", false}, "master.balance": {"22:00-06:00", Hours{From: 22 * 60, To: 6 * 60}}, "master.garbage_threshold": {"0.5", Share(0.5)},
 		"master.backup_overdue": {"36h", 36 * time.Hour}, "master.code_after": {"30 days", 30 * 24 * time.Hour}, "master.code_collections": {"photos,(default)", []string{"photos", "(default)"}}, "master.code_shards": {"4+2", Shards{Data: 4, Parity: 2}},
-		"volume.http": {"18080", Listen{Host: "", Port: 18080}}, "volume.grpc": {"127.0.0.1:28080", GRPC{Listen: Listen{Host: "127.0.0.1", Port: 28080}}}, "volume.public": {"127.0.0.1:8081", Listen{Host: "127.0.0.1", Port: 8081}}, "volume.public_url": {"a.example:80", "a.example:80"}, "volume.read_mode": {"local", "local"}, "volume.sync": {"os", "os"}, "volume.website": {"true", true}, "volume.images": {"1GiB", Memory{Bytes: GiB}}, "volume.scrub": {"36h", 36 * time.Hour},
+		"volume.http": {"18080", Listen{Host: "", Port: 18080}}, "volume.grpc": {"127.0.0.1:28080", GRPC{Host: "127.0.0.1", Port: 28080}}, "volume.public": {"127.0.0.1:8081", Listen{Host: "127.0.0.1", Port: 8081}}, "volume.public_url": {"a.example:80", "a.example:80"}, "volume.read_mode": {"local", "local"}, "volume.sync": {"os", "os"}, "volume.website": {"true", true}, "volume.images": {"1GiB", Memory{Bytes: GiB}}, "volume.scrub": {"36h", 36 * time.Hour},
 		"volume.disks":     {"/a,/b:ssd,/c:hdd:7,/d::0:/dir", []Disk{{Path: "/a"}, {Path: "/b", Type: "ssd"}, {Path: "/c", Max: 7}, {Path: "/d", Index: "/dir"}}},
 		"limits.file_size": {"1MiB", MiB}, "limits.in_flight": {"0B", Memory{}}, "limits.held_bytes": {"35%", Memory{Percent: 35}}, "limits.held_requests": {"7", 7},
 		"limits.hold": {"3s", 3 * time.Second}, "limits.stop": {"4s", 4 * time.Second}, "limits.lane": {"false", false},

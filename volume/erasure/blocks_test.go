@@ -24,7 +24,7 @@ func cut(t *testing.T) (o Options, dat []byte, shards [][]byte) {
 	must(t, err)
 	e, err := NewEncoder(bytes.NewReader(dat), Layout{Data: 3, Parity: 2, Size: int64(len(dat))})
 	must(t, err)
-	o = Options{FS: vfs.OS{}, Layout: Layout{Data: 3, Parity: 2, Size: int64(len(dat))}, Shards: map[int]string{}, Sums: newSums(3, 2)}
+	o = Options{FS: vfs.OS{}, Data: 3, Parity: 2, Size: int64(len(dat)), Shards: map[int]string{}, Sums: newSums(3, 2)}
 	o.Sums.block = smallBlock
 	shards = make([][]byte, 5)
 	_, err = e.Encode(func(_ int64, pieces [][]byte) error {

@@ -34,7 +34,7 @@ type golden struct {
 }
 
 func (g *golden) options() Options {
-	o := Options{FS: vfs.OS{}, Layout: Layout{Data: 10, Parity: 4, Size: int64(len(g.dat))}, Shards: map[int]string{}}
+	o := Options{FS: vfs.OS{}, Data: 10, Parity: 4, Size: int64(len(g.dat)), Shards: map[int]string{}}
 	for i := range 14 {
 		o.Shards[i] = filepath.Join(g.dir, fmt.Sprintf("ec%02d", i))
 	}

@@ -69,7 +69,7 @@ func (s *Server) deleteTogether(ctx context.Context, ids []volume.FileID, rule v
 			for i, n := range at {
 				files[i] = volume.Deletion{Key: ids[n].Key, Cookie: ids[n].Cookie}
 			}
-			s.deletePending(ctx, &pendingDeletions{Deletions: volume.Deletions{Volume: id, Files: files, Rule: rule}, at: at, out: out})
+			s.deletePending(ctx, &pendingDeletions{Volume: id, Files: files, Rule: rule, at: at, out: out})
 			return nil
 		})
 	}

@@ -625,8 +625,7 @@ func (c *cluster) open(id volume.ID, copies int) {
 // it cannot answer itself.
 func (c *cluster) get(n volume.NodeID, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	got, err := c.node(n).Get(context.Background(), id, readDeleted)
-	var there *volume.ElsewhereError
-	if errors.As(err, &there) {
+	if there, ok := errors.AsType[*volume.ElsewhereError](err); ok {
 		return c.node(there.Nodes[0].ID).Get(context.Background(), id, readDeleted)
 	}
 	return got, err

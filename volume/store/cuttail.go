@@ -97,7 +97,7 @@ func (v *Volume) keepTail(pos int64) error {
 }
 
 func (v *Volume) newCutTail(folder string, now time.Time) cutTail {
-	return cutTail{CutTail: volume.CutTail{Volume: v.id, Collection: v.spec.Collection, Path: folder, At: now}, dir: v.dir}
+	return cutTail{Volume: v.id, Collection: v.spec.Collection, Path: folder, At: now, dir: v.dir}
 }
 
 // cutTail is a tail that recovery has cut off, or SaveTail has saved.

@@ -374,7 +374,7 @@ func (s *scrubPass) checkRecord(ctx context.Context, pos int64) (int64, error) {
 // repairRecord replaces the record of row by that of another copy, and tells Found of the damage,
 // repaired or not. why says what is wrong with the record.
 func (s *scrubPass) repairRecord(ctx context.Context, row format.Row, why string) {
-	d := Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: why}
+	d := Damage{Offset: row.Offset, Key: row.Key, What: why}
 	rec, err := s.fetchGoodRecord(ctx, row)
 	if s.v.files.Load() != s.files { // a compaction has moved or removed the record meanwhile
 		return
@@ -416,7 +416,7 @@ func (s *scrubPass) repairRowFromRecord(pos int64, bad format.Row) (format.Row, 
 	if bad.Offset == pos {
 		rowNumber-- // idxRows has already passed the bad row; it stops before one with a wrong offset
 	}
-	d := Damage{Place: Place{Offset: pos}, Key: good.Key, What: "its row in the index is wrong"}
+	d := Damage{Offset: pos, Key: good.Key, What: "its row in the index is wrong"}
 	d.noteRepair(s.v.idx.repairRow(rowNumber, good))
 	s.idxRows.off, s.idxRows.buf = (rowNumber+1)*format.RowSize, nil // continue behind the new row
 	if bad.Offset == pos && bad.Key != good.Key {                    // the bad row has given this record to another key
@@ -437,7 +437,7 @@ func (s *scrubPass) visitRow(row format.Row) {
 // ensureIndexed makes sure that the index in memory knows the record of row.
 func (s *scrubPass) ensureIndexed(row format.Row) {
 	if s.v.ensureIndexed(s.files, row) {
-		s.Found(Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: "it was missing from the index in memory", Repaired: true})
+		s.Found(Damage{Offset: row.Offset, Key: row.Key, What: "it was missing from the index in memory", Repaired: true})
 	}
 }
 
@@ -485,7 +485,7 @@ func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
 	start := s.block * format.SumBlock
 	reported := slices.ContainsFunc(s.unrepaired, func(r format.Row) bool { return r.Offset < end && r.End(needle.V3) > start })
 	if !reported {
-		s.Found(Damage{Place: Place{Offset: start}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-start), Err: "no other copy could supply the correct bytes"})
+		s.Found(Damage{Offset: start, What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-start), Err: "no other copy could supply the correct bytes"})
 	}
 	return nil
 }

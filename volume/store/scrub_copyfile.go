@@ -29,7 +29,7 @@ func (sc *Scrubber) scrubCopyFile(found func(Damage)) {
 	if !damaged {
 		return
 	}
-	d := Damage{Place: Place{File: format.ExtCopy}, What: format.ErrCopyFileDamaged.Error()}
+	d := Damage{File: format.ExtCopy, What: format.ErrCopyFileDamaged.Error()}
 	d.noteRepair(v.rewriteCopyFileLocked())
 	found(d)
 }

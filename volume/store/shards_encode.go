@@ -217,7 +217,7 @@ func (cd *Coder) beginShards(c volume.Coding) (*reader.Shards, error) {
 		return nil, fmt.Errorf("%w: the volume is being compacted", volume.ErrUnavailable)
 	}
 	defer cd.v.compactor.mu.Unlock()
-	set := &reader.Shards{ShardMark: format.ShardMark{Data: c.Data, Parity: c.Parity}}
+	set := &reader.Shards{Data: c.Data, Parity: c.Parity}
 	ckpt, err := cd.checkpointAt(c.End)
 	if err != nil {
 		return nil, err

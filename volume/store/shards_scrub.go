@@ -281,7 +281,7 @@ func (sc *Scrubber) checkRecordInShards(f *reader.Files, row format.Row, o Scrub
 	if err == nil || errors.Is(err, vfs.ErrReopen) {
 		return false
 	}
-	o.Found(Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: err.Error(), Err: "the shards with this record are damaged or unreachable, and too few others are available"})
+	o.Found(Damage{Offset: row.Offset, Key: row.Key, What: err.Error(), Err: "the shards with this record are damaged or unreachable, and too few others are available"})
 	return true
 }
 

@@ -366,7 +366,7 @@ func (g fileGuard) scrub(ctx context.Context, v *Volume, found func(Damage)) {
 	if len(names) == 0 {
 		return
 	}
-	d := Damage{Place: Place{File: filepath.Ext(names[0])}, What: "removed or replaced while in use: " + strings.Join(names, ", "), Removed: true}
+	d := Damage{File: filepath.Ext(names[0]), What: "removed or replaced while in use: " + strings.Join(names, ", "), Removed: true}
 	d.noteRepair(g.restore(ctx, v))
 	found(d)
 }

@@ -15,7 +15,6 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/server/scrub"
-	"weedd/volume/store"
 	"weedd/volume/volumepb"
 )
 
@@ -62,7 +61,7 @@ func TestMarksAreDecidedOrRefused(t *testing.T) {
 func TestAScrubNamesWhatIsBrokenStill(t *testing.T) {
 	t.Parallel()
 	problem := func(repaired bool) []scrub.Problem {
-		return []scrub.Problem{{Damage: store.Damage{Place: store.Place{Offset: 8}, What: "bad sum", Repaired: repaired, Err: "no other copy"}, Key: "1f"}}
+		return []scrub.Problem{{Offset: 8, What: "bad sum", Repaired: repaired, Err: "no other copy", Key: "1f"}}
 	}
 	r := &role{copies: map[volume.ID]volume.CopyReport{1: {Files: 5, Deleted: 2}, 2: {Files: 1}, 3: {}}, scrubs: []scrub.Report{
 		{Volume: 1, Bad: 1, Repaired: 1, Problems: problem(true)}, {Volume: 2, Bad: 1, Problems: problem(false)}, {Volume: 3, Err: "overtaken"},

@@ -673,7 +673,7 @@ func TestADeleteOnAFullDisk(t *testing.T) {
 
 func TestFailuresInside(t *testing.T) {
 	t.Parallel()
-	f := &failing{node: node{Blobs: volumetest.NewBlobs(1)}}
+	f := &failing{Blobs: volumetest.NewBlobs(1)}
 	handler := volumehttp.New(volumehttp.Options{Blobs: f, Log: discard()}).Handler()
 	for _, c := range []struct {
 		err    error

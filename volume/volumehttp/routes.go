@@ -96,7 +96,7 @@ func (p port) handleKind(to *httprouter.Router, path string, kind web.RequestKin
 // answer its error.
 func (p port) run(w http.ResponseWriter, r *http.Request, kind web.RequestKind, h handler) {
 	a := p.api
-	x := &exchange{FrameWriter: web.FrameWriter{ResponseWriter: w, Kind: kind}, r: r, fromPeer: p.fromPeer, public: p.public}
+	x := &exchange{ResponseWriter: w, Kind: kind, r: r, fromPeer: p.fromPeer, public: p.public}
 	header := w.Header()
 	header["Server"] = a.serverHeader
 	if r.Header["Origin"] != nil || len(a.opts.Origins) > 0 {

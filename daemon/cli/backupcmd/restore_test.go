@@ -109,13 +109,13 @@ func TestAnOutputFileIsWholeOrUntouched(t *testing.T) {
 
 func TestTheReportOfVolumesPassesOnWhatIsMissing(t *testing.T) {
 	ssd := volume.Spec{Placement: 2, Disk: "ssd"}
-	r := volumesReport{Earlier: &restore.EarlierRun{RunID: restore.RunID{Number: 4, Began: afternoon}, Collections: []string{""}}}
-	r.Volumes = []restore.VolumeResult{
-		{Volume: 1, State: restore.VolumeRestored, Bytes: 2048, Wanted: &ssd},
-		{Volume: 2, State: restore.VolumeRestored, AsOf: afternoon, NotSaved: bulk.Missing{Count: 2, Files: []string{"2,01637037d6"}, Why: "bad\ndisk"}},
-		{Volume: 3, State: restore.VolumeNotSaved, NotSaved: bulk.Missing{Why: "no copy was up"}},
-	}
-	r.Unfinished = []volume.ID{9}
+	r := volumesReport{Earlier: &restore.EarlierRun{Number: 4, Began: afternoon, Collections: []string{""}},
+		Volumes: []restore.VolumeResult{
+			{Volume: 1, State: restore.VolumeRestored, Bytes: 2048, Wanted: &ssd},
+			{Volume: 2, State: restore.VolumeRestored, AsOf: afternoon, NotSaved: bulk.Missing{Count: 2, Files: []string{"2,01637037d6"}, Why: "bad\ndisk"}},
+			{Volume: 3, State: restore.VolumeNotSaved, NotSaved: bulk.Missing{Why: "no copy was up"}},
+		},
+		Unfinished: []volume.ID{9}}
 	var out strings.Builder
 	r.print(linePrinter{&out}, restoreOptions{dir: "/my backup"}, func(words ...string) string { return command.AdminFlags{}.CommandLine(newRestoreCommand(), words...) })
 	const want = `restored 2 volumes, 2.0 KiB

@@ -80,9 +80,9 @@ func SampleView(leader string) cluster.View {
 		ClusterID: "c-1", Leader: cluster.ViewLeader{ID: "n1", Address: leader},
 		Masters: []cluster.ViewMaster{{ID: "n1", Address: leader, Voter: true, Alive: true, Leader: true}, {ID: "n2", Voter: true, Alive: true}},
 		Nodes: []cluster.ViewNode{
-			{Node: volume.Node{ID: "n1", URL: "host-a:8080"}, Alive: true, Ready: true, LastReportMS: 120,
+			{ID: "n1", URL: "host-a:8080", Alive: true, Ready: true, LastReportMS: 120,
 				Disks: []volume.DiskReport{{Dir: "/d", Max: 8, Used: 3, AllB: 4 << 30, FreeB: 1 << 30}}},
-			{Node: volume.Node{ID: "n2", URL: "host-b:8080"}, LastReportMS: -1, Aside: []volume.SetAside{{Path: "/d/9.dat", Reason: "foreign"}}},
+			{ID: "n2", URL: "host-b:8080", LastReportMS: -1, Aside: []volume.SetAside{{Path: "/d/9.dat", Reason: "foreign"}}},
 		},
 		Volumes: []cluster.ViewVolume{{
 			Entry: volume.Entry{Volume: 7, Spec: spec, State: volume.StateOpen, Epoch: 3, Primary: "n1", InSync: []volume.Holder{{Node: "n1", Copy: 1}}},

@@ -17,7 +17,7 @@ const (
 // member returns a member at 10.0.0.2. from lists the results of trying its ports:
 // internal, gossip by TCP, and gossip by UDP.
 func member(from ...string) Other {
-	o := Other{Member: Member{ID: "b", Internal: "10.0.0.2:9332", Gossip: "10.0.0.2:7946", Master: "10.0.0.2:9333", ClusterID: "c", Expect: 3}, State: &State{Release: "2", Floating: "10.0.0.50"}}
+	o := Other{ID: "b", Internal: "10.0.0.2:9332", Gossip: "10.0.0.2:7946", Master: "10.0.0.2:9333", ClusterID: "c", Expect: 3, State: &State{Release: "2", Floating: "10.0.0.50"}}
 	o.From, o.To = ways("10.0.0.2", from), ways("10.0.0.1", nil)
 	return o
 }

@@ -43,7 +43,7 @@ func TestTheFloatingAddressIsHeldAgainstHostAndConfiguration(t *testing.T) {
 func TestOnlyMastersThatAnswerMustAgreeOnTheFloatingAddress(t *testing.T) {
 	t.Parallel()
 	f := fit()
-	f.Others = []Other{{Member: Member{Volume: "10.0.0.2:8080"}, State: &State{}}, {Member: Member{Master: "10.0.0.3:9333"}}}
+	f.Others = []Other{{Volume: "10.0.0.2:8080", State: &State{}}, {Master: "10.0.0.3:9333"}}
 	var found findings
 	checkFloating(f, &found)
 	if found.all != nil {

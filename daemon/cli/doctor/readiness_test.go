@@ -14,7 +14,7 @@ func TestWhichTroubleOfTheMetadataIsAReason(t *testing.T) {
 		return &cluster.ViewS3{NamesState: state, UnservedSeconds: seconds}
 	}
 	served := func(m cluster.NamesMember) *cluster.ViewS3 {
-		return &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Leader: "c", Members: []cluster.NamesMember{m}}}
+		return &cluster.ViewS3{Phase: cluster.NamesOpen, Leader: "c", Members: []cluster.NamesMember{m}}
 	}
 	for name, c := range map[string]struct {
 		view *cluster.ViewS3

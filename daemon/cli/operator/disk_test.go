@@ -79,7 +79,7 @@ func TestTheRemovalOfAMastersDiskWaitsForTheOtherMastersBeforeAndAfter(t *testin
 func TestAWorkingDiskWhoseDataDoesNotFitIsRemovedOnlyByForce(t *testing.T) {
 	t.Parallel()
 	v := drainedView(0)
-	v.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "a", URL: "host:9404"}, Shortfall: 3 << 30}}
+	v.Nodes = []cluster.ViewNode{{ID: "a", URL: "host:9404", Shortfall: 3 << 30}}
 	m := clitest.StartMaster(t)
 	m.Respond(200, cluster.Outcome{Drain: &v.Drains[0]})
 	m.SetViews([]cluster.View{v})
@@ -98,7 +98,7 @@ func TestAWorkingDiskWhoseDataDoesNotFitIsRemovedOnlyByForce(t *testing.T) {
 func TestADeadDiskIsGivenUpOnlyWhenItsCopiesHaveRoom(t *testing.T) {
 	t.Parallel()
 	full := drainedView(21, cluster.ViewProblem{Type: "repair-stuck"})
-	full.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "a", URL: "host:9404"}, Shortfall: 3 << 30}}
+	full.Nodes = []cluster.ViewNode{{ID: "a", URL: "host:9404", Shortfall: 3 << 30}}
 	m, isChanged := startWithDeadDisk(t, full)
 	ctx, interrupt := context.WithCancel(t.Context())
 	cmd := newDiskRemoveCommand()
@@ -133,7 +133,7 @@ func TestOnlyAConfiguredPathGetsAnotherOwner(t *testing.T) {
 		t.Skip("only root can give a directory away")
 	}
 	disk, mistyped := t.TempDir(), t.TempDir()
-	a := diskset.Answer{Owner: &kernel.User{UID: 1, GID: 1}, HostDisks: cluster.HostDisks{Disks: []cluster.HostDisk{{Path: disk}}}}
+	a := diskset.Answer{Owner: &kernel.User{UID: 1, GID: 1}, Disks: []cluster.HostDisk{{Path: disk}}}
 	for _, dir := range []string{disk, mistyped} {
 		if _, isHanded := handToOwner(dir, a); isHanded != (dir == disk) {
 			t.Errorf("%s was handed over: %t", dir, isHanded)
@@ -207,7 +207,7 @@ func TestAFaultyDiskThatAVolumeNeedsIsNotGivenUp(t *testing.T) {
 	} {
 		c.entry.Volume = 7
 		v := drainedView(0)
-		v.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "b"}, ReplacedBy: c.replacedBy}}
+		v.Nodes = []cluster.ViewNode{{ID: "b", ReplacedBy: c.replacedBy}}
 		v.Volumes = []cluster.ViewVolume{{Entry: c.entry, Copies: []cluster.ViewCopy{{Node: "a", State: cluster.CopyAway}, {Node: "b", State: cluster.CopyUnheard}}}}
 		m, isChanged := startWithDeadDisk(t, v)
 		_, _, err := clitest.RunCommand(t, newDiskRemoveCommand(), "-m", m.Addr, "/a")

@@ -26,7 +26,7 @@ func TestConversionNeedsRoomForTwoCopies(t *testing.T) {
 		v := cluster.View{
 			Nodes:   []cluster.ViewNode{{Disks: []volume.DiskReport{{Dir: "/old", Device: "a"}}}},
 			Summary: &cluster.ViewSummary{Dirs: []cluster.ViewDir{{Dir: "/old", Bytes: 800, Disk: 800}}},
-			S3:      &cluster.ViewS3{NamesState: cluster.NamesState{Members: []cluster.NamesMember{{Size: c.metadata}}}},
+			S3:      &cluster.ViewS3{Members: []cluster.NamesMember{{Size: c.metadata}}},
 		}
 		var disks []vfs.Space
 		for i, free := range c.free {

@@ -56,7 +56,7 @@ func TestOnlyOneRescueRunsAtATime(t *testing.T) {
 	master.Start()
 	defer master.Close()
 	startSupervisor(t, &m, func(diskset.Request) diskset.Answer {
-		return diskset.Answer{HostDisks: cluster.HostDisks{Set: m.Addr, Disks: []cluster.HostDisk{{Path: "/old", State: cluster.DiskReplaced}}}}
+		return diskset.Answer{Set: m.Addr, Disks: []cluster.HostDisk{{Path: "/old", State: cluster.DiskReplaced}}}
 	})
 	want("is not known to have data")
 	want("weedd s3 salvage --from /old/weedd-node/volumes")

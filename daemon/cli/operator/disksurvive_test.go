@@ -19,7 +19,7 @@ func TestSurvivingTwoNeedsRoomInAllAndOnSixDisks(t *testing.T) {
 		v := cluster.View{Summary: &cluster.ViewSummary{}, Coding: cluster.ViewCoding{Plain: cluster.ViewKept{Bytes: 400, Disk: 800}, Coded: cluster.ViewKept{Disk: 600}}}
 		for i, bytes := range free {
 			id := cluster.NodeID(fmt.Sprint(i))
-			v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id}, Disks: []volume.DiskReport{{FreeB: bytes}}})
+			v.Nodes = append(v.Nodes, cluster.ViewNode{ID: id, Disks: []volume.DiskReport{{FreeB: bytes}}})
 			if i < 3 {
 				v.Summary.Dirs = append(v.Summary.Dirs, cluster.ViewDir{Node: id, Disk: 200})
 			}
@@ -36,7 +36,7 @@ func TestRoomForThirdCopiesDoesNotCountOnDisksThatHaveTheData(t *testing.T) {
 		v := cluster.View{Summary: &cluster.ViewSummary{}, Coding: cluster.ViewCoding{Plain: cluster.ViewKept{Bytes: 400, Disk: 800}}}
 		for i, bytes := range []uint64{8000, 8000, free, free, free, free} {
 			id := cluster.NodeID(fmt.Sprint(i))
-			v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id}, Disks: []volume.DiskReport{{FreeB: bytes}}})
+			v.Nodes = append(v.Nodes, cluster.ViewNode{ID: id, Disks: []volume.DiskReport{{FreeB: bytes}}})
 			if i < 2 {
 				v.Summary.Dirs = append(v.Summary.Dirs, cluster.ViewDir{Node: id, Disk: 400})
 			}
@@ -59,7 +59,7 @@ func TestRoomIsKeptForWholeVolumesAndForThoseWithMoreShardsThanDisks(t *testing.
 			Copies: []cluster.ViewCopy{{InSync: true, Report: &volume.CopyReport{Size: 100}}},
 		}}}
 		for i := range 6 {
-			v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: cluster.NodeID(fmt.Sprint(i))}, Disks: []volume.DiskReport{{FreeB: c.free}}})
+			v.Nodes = append(v.Nodes, cluster.ViewNode{ID: cluster.NodeID(fmt.Sprint(i)), Disks: []volume.DiskReport{{FreeB: c.free}}})
 		}
 		if err := checkRoomToSurviveTwo(v); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)

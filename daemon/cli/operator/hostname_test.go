@@ -8,7 +8,6 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/cli/clitest"
-	"weedd/volume"
 )
 
 func TestANodeIsFoundByTheNameOfItsHost(t *testing.T) {
@@ -44,7 +43,7 @@ func TestOperationsTakeNamesOfHosts(t *testing.T) {
 	t.Parallel()
 	m := clitest.StartMaster(t)
 	m.SetViews([]cluster.View{{Masters: []cluster.ViewMaster{{Address: "127.0.0.1:9334"}},
-		Nodes: []cluster.ViewNode{{Node: volume.Node{ID: "n1", URL: "127.0.0.1:8081"}}, {Node: volume.Node{ID: "n2", URL: "127.0.0.1:8082"}}}}})
+		Nodes: []cluster.ViewNode{{ID: "n1", URL: "127.0.0.1:8081"}, {ID: "n2", URL: "127.0.0.1:8082"}}}})
 	m.NotFound = func(op cluster.Operation) bool {
 		name, _ := nodeNames(op, cluster.View{})
 		return name != nil && !strings.HasPrefix(*name, "127.0.0.1:")

@@ -38,7 +38,7 @@ func printOwnDisks(ctx context.Context, opt statusOptions, out io.Writer) error 
 	if command.EnvOf(ctx).Dial != nil || !isThisHost(ctx, opt.masters[len(opt.masters)-1]) {
 		return nil
 	}
-	a, err := (&diskRequester{requester: requester{masters: opt.masters}}).call(ctx, diskset.Request{})
+	a, err := (&diskRequester{masters: opt.masters}).call(ctx, diskset.Request{})
 	masters := slices.DeleteFunc(a.Members(), func(d cluster.HostDisk) bool { return !d.Master })
 	if err != nil || len(a.Faulty()) == 0 {
 		return nil

@@ -10,7 +10,6 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/cli/clitest"
 	"weedd/daemon/cli/command"
-	"weedd/volume"
 )
 
 func TestStatusWithoutALeaderShowsWhatAMasterKnows(t *testing.T) {
@@ -21,7 +20,7 @@ func TestStatusWithoutALeaderShowsWhatAMasterKnows(t *testing.T) {
 			return
 		}
 		_ = json.NewEncoder(w).Encode(cluster.View{ // the test fails without a response
-			Nodes:    []cluster.ViewNode{{Node: volume.Node{ID: "9f86d081884c7d65", URL: "10.0.0.2:8080"}}},
+			Nodes:    []cluster.ViewNode{{ID: "9f86d081884c7d65", URL: "10.0.0.2:8080"}},
 			Problems: []cluster.ViewProblem{{Severity: cluster.SeverityError, What: "no master leads", Command: "weedd recover"}}})
 	}))
 	defer srv.Close()

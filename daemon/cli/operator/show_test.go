@@ -37,13 +37,13 @@ func TestNamesHaveAColumnOnlyIfANodeHasOne(t *testing.T) {
 // threeDisks is the view of a host with the key disks.
 func threeDisks() cluster.View {
 	v := cluster.View{Leader: cluster.ViewLeader{ID: "n0", Address: "127.0.0.1:9402"}, Disks: &cluster.HostDisks{}, Survives: "any one disk, not this host",
-		S3: &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Leader: "n0"}}}
+		S3: &cluster.ViewS3{Phase: cluster.NamesOpen, Leader: "n0"}}
 	for i, path := range []string{"/mnt/a", "/mnt/b", "/mnt/new\nline"} {
 		id, master := cluster.NodeID(fmt.Sprint("n", i)), fmt.Sprint("127.0.0.1:", 9402+4*i)
 		v.Disks.Disks = append(v.Disks.Disks, cluster.HostDisk{Path: path, State: cluster.DiskWorking, Node: id, Name: "disk-" + string(id), Master: true})
 		v.Masters = append(v.Masters, cluster.ViewMaster{ID: id, Address: master, Voter: true, Alive: true})
 		v.S3.Members = append(v.S3.Members, cluster.NamesMember{ID: id, Address: master, S3: "127.0.0.1:9000", Alive: true, Voter: true, Current: true})
-		v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id, URL: fmt.Sprint("127.0.0.1:", 9403+4*i)}, Alive: true, Ready: true,
+		v.Nodes = append(v.Nodes, cluster.ViewNode{ID: id, URL: fmt.Sprint("127.0.0.1:", 9403+4*i), Alive: true, Ready: true,
 			Disks: []volume.DiskReport{{Used: 2, FreeB: 1 << 30, AllB: 4 << 30}}})
 	}
 	return v
@@ -53,7 +53,7 @@ func TestTheStatusNamesDisksByTheirMountPoints(t *testing.T) {
 	alone, amongOthers := threeDisks(), threeDisks()
 	alone.Disks.Disks[1].State = cluster.DiskDead
 	alone.Drains = []cluster.ViewDrain{{Node: "n0", Done: true}}
-	amongOthers.Nodes = append(amongOthers.Nodes, cluster.ViewNode{Node: volume.Node{ID: "other", URL: "10.0.0.2:8080"}})
+	amongOthers.Nodes = append(amongOthers.Nodes, cluster.ViewNode{ID: "other", URL: "10.0.0.2:8080"})
 	for text, wanted := range map[string][]string{
 		viewText(alone, viewOptions{}): {"disks 2 of 3 work", "survives any one disk, not this host", "S3 127.0.0.1:9000 metadata /mnt/a leads",
 			"/mnt/a data, metadata working 2 1.0 GiB of 4.0 GiB", "/mnt/b data, metadata dead - -", `/mnt/new\nline`, "/mnt/a: nothing is left there"},

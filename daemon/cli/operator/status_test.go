@@ -111,7 +111,7 @@ func TestStatusOfAWholeClusterLacksNothing(t *testing.T) {
 	waitingWith := func(other cluster.NamesMember) func(*cluster.View) {
 		members := []cluster.NamesMember{{ID: "m1", Alive: true, S3: "a:9000"}, other}
 		return func(v *cluster.View) {
-			v.S3 = &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesWaiting, Members: members}}
+			v.S3 = &cluster.ViewS3{Phase: cluster.NamesWaiting, Members: members}
 		}
 	}
 	cases := []struct {

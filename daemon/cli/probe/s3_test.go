@@ -106,9 +106,9 @@ func (m *inMemory) RoundTrip(r *http.Request) (*http.Response, error) {
 // withS3 returns a cluster whose first master stays up.
 func withS3(flaw string) (*inMemory, Options) {
 	f := &fake{server: &httptest.Server{URL: "http://127.0.0.1:9333"}, files: map[string][]byte{}, enough: make(chan struct{})}
-	f.s3 = &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Leader: "a", Members: []cluster.NamesMember{
+	f.s3 = &cluster.ViewS3{Phase: cluster.NamesOpen, Leader: "a", Members: []cluster.NamesMember{
 		{ID: "a", S3: "a:9000", Voter: true, Current: true}, {ID: "b", S3: "b:9000", Voter: true, Current: true},
-	}}}
+	}}
 	m := &inMemory{files: f, objects: &fakeS3{flaw: flaw}}
 	opt := quick(f)
 	opt.Client = func() *http.Client { return &http.Client{Transport: m} }

@@ -182,12 +182,12 @@ const S3Advice = "weedd serves S3 itself, without a filer: start every master wi
 // service returns the flags of a service that weedd does not have: the one that starts
 // it, and its options, which have no effect on their own.
 func service(name, instead, texts, yesnos string) []flag {
-	out := []flag{{names: names{server: name}, neutral: "false", instead: instead}}
+	out := []flag{{server: name, neutral: "false", instead: instead}}
 	for _, s := range strings.Fields(texts) {
-		out = append(out, flag{names: names{server: name + "." + s}})
+		out = append(out, flag{server: name + "." + s})
 	}
 	for _, s := range strings.Fields(yesnos) {
-		out = append(out, flag{names: names{server: name + "." + s}, neutral: "false"})
+		out = append(out, flag{server: name + "." + s, neutral: "false"})
 	}
 	return out
 }

@@ -17,9 +17,9 @@ import (
 // gRPC port, as in host:9333.19333. The error is volume.ErrNotFound if no node of the cluster
 // has that address.
 func (c *Nodes) pingAddress(ctx context.Context, target string, public func(cluster.Node) string) (int64, error) {
-	if colon := strings.LastIndexByte(target, ':'); colon >= 0 {
-		port, _, _ := strings.Cut(target[colon:], ".")
-		target = target[:colon] + port
+	if host, ports, hasPort := strings.CutLast(target, ":"); hasPort {
+		port, _, _ := strings.Cut(ports, ".")
+		target = host + ":" + port
 	}
 	for _, n := range c.Members() {
 		if target == "" || public(n) != target {

@@ -32,7 +32,7 @@ type response struct {
 }
 
 func newResponse(ctx context.Context, w http.ResponseWriter) *response {
-	return &response{FrameWriter: web.FrameWriter{ResponseWriter: w}, operation: "none", calls: callRecord{Context: ctx}}
+	return &response{ResponseWriter: w, operation: "none", calls: callRecord{Context: ctx}}
 }
 
 // hasBegun reports whether the status has been sent, so that no error document can follow.

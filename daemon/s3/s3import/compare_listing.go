@@ -402,7 +402,7 @@ func (s *Source) cannotCome(ctx context.Context, key string) bool {
 	if current == nil {
 		return kindOf(err) == CustomerKey || kindOf(err) == Archived || metadata.CheckKey(key) != nil
 	}
-	r, v := &run{Pass: Pass{Source: s}}, &version{Object: *current}
+	r, v := &run{Source: s}, &version{Object: *current}
 	tags, _ := r.readTags(ctx, v) // without them it is taken for missing
 	return checkStorable(v) != nil || r.setMeta(v, header, tags) != nil
 }

@@ -156,7 +156,7 @@ func (t *transfer) copyEncrypted(ctx context.Context, header http.Header) (err e
 	}
 	ofETag, count := parseETag(t.ETag)
 	isWhole := count == 0 && t.Size <= metadata.MaxPutSize
-	parts, isRecut := []part{{span: span{size: t.Size}}}, false
+	parts, isRecut := []part{{size: t.Size}}, false
 	if !isWhole {
 		if parts, isRecut, err = t.planParts(ctx, count); err != nil {
 			return err

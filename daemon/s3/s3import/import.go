@@ -275,7 +275,7 @@ func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, erro
 
 // bringSettings reads the settings of the source's bucket, notes them in b, and prepares weedd's bucket.
 func (m *Import) bringSettings(ctx context.Context, b *Bucket, source *Source, round Round) (*settings, error) {
-	s := &settings{Bucket: metadata.Bucket{Name: b.Name, ActiveKey: m.activeKey}, isMinIO: m.isMinIO}
+	s := &settings{Name: b.Name, ActiveKey: m.activeKey, isMinIO: m.isMinIO}
 	if err := s.read(ctx, source, m.Server); err != nil {
 		return nil, err
 	}

@@ -111,8 +111,8 @@ func (p Pass) Run(ctx context.Context) (Result, error) {
 func newRun(p Pass, fail context.CancelCauseFunc) *run {
 	longTransfers := max(1, p.Parallel/2)
 	r := &run{
-		Pass:         p,
-		tally:        tally{shared: p.Progress, tell: p.Found},
+		Pass:   p,
+		shared: p.Progress, tell: p.Found,
 		fail:         fail,
 		jobs:         make(chan func(), metadata.MaxPage),
 		long:         semaphore.NewWeighted(int64(longTransfers)),

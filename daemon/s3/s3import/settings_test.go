@@ -44,7 +44,7 @@ func readSettings(t *testing.T, isMinIO bool, a answers) (*settings, error) {
 		t.Fatal(err)
 	}
 	defer source.Close()
-	s := &settings{Bucket: metadata.Bucket{Name: "photos"}, isMinIO: isMinIO}
+	s := &settings{Name: "photos", isMinIO: isMinIO}
 	if a["active key"] != "" {
 		s.ActiveKey = seal.KeyID{1}
 	}

@@ -145,7 +145,7 @@ func (l *leader) view(id volume.ID) (v placement.View) {
 	vol := placement.Volume{Entry: &e}
 	for _, n := range l.w.nodes {
 		alive := l.alive(n.id)
-		s := placement.Node{Node: volume.Node{ID: n.id}, Alive: alive, Ready: alive, Reported: l.heard[n.id] != nil}
+		s := placement.Node{ID: n.id, Alive: alive, Ready: alive, Reported: l.heard[n.id] != nil}
 		if !alive {
 			s.AwayFor = l.silent(n.id)
 		}

@@ -67,7 +67,7 @@ func (w *world) newHost(roles string, rack int) *host {
 	h := &host{w: w, number: len(w.hosts) + 1, ip: w.newIP(), master: strings.Contains(roles, "m"), server: strings.Contains(roles, "v"), rack: rack}
 	if h.server {
 		for i := range w.shape.disks {
-			h.disks = append(h.disks, &disk{path: fmt.Sprintf("/srv/disk%d", i+1), medium: medium{capacity: w.shape.capacity()}})
+			h.disks = append(h.disks, &disk{path: fmt.Sprintf("/srv/disk%d", i+1), capacity: w.shape.capacity()})
 		}
 	}
 	h.install()

@@ -86,7 +86,7 @@ func (m *machine) bayAt(path string) *bay {
 func (m *machine) insertBlank(b *bay) {
 	w := m.w
 	h := &host{w: w, number: len(w.hosts) + 1, ip: m.ip, server: true, lost: true, lacksMetadata: w.chapter.has(^cause(0))}
-	h.root, h.disks = faultfs.New(h.seed()), []*disk{{medium: medium{capacity: w.shape.capacity()}, sharedWith: h}}
+	h.root, h.disks = faultfs.New(h.seed()), []*disk{{capacity: w.shape.capacity(), sharedWith: h}}
 	h.disks[0].replace(h.seed())
 	w.must(os.Mkdir(h.dataDir(), 0o700))
 	w.hosts = append(w.hosts, h)

@@ -255,7 +255,7 @@ func (h *history) checkMoment(seen bucketState, from, to, now time.Time) error {
 
 func TestTheModelOfABucketRefusesWhatOneCopyCannotDo(t *testing.T) {
 	answer := func(code s3error.Code, id string) reply {
-		o := reply{s3Response: s3Response{header: map[string][]string{versionHeader: {id}}}, clock: time.Unix(50, 0)}
+		o := reply{header: map[string][]string{versionHeader: {id}}, clock: time.Unix(50, 0)}
 		o.refusal.Code = string(code)
 		return o
 	}

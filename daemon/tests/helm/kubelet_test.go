@@ -143,7 +143,7 @@ func (k *kubelet) syncPods(ctx context.Context) error {
 
 func (k *kubelet) startLocked(ctx context.Context, p pod) {
 	name := p.Metadata.Name
-	w := &worker{container: container{pod: p, control: k.control, host: k.nextHost[name]}, deleted: make(chan struct{})}
+	w := &worker{pod: p, control: k.control, host: k.nextHost[name], deleted: make(chan struct{})}
 	delete(k.nextHost, name)
 	if w.host == 0 {
 		k.lastHost++

@@ -62,8 +62,8 @@ func (s *site) startWeedd(t *testing.T, host int) *testkit.Process {
 	t.Helper()
 	name := fmt.Sprintf("weedd-%d-%d", s.stays, host+1)
 	n := &testkit.Node{
-		Process:   testkit.Process{Dir: filepath.Join(s.dir, name), Env: []string{"HOME=" + s.dir}, Log: s.log(t).Source(name)},
-		Addresses: testkit.Addresses{Master: master(host), Volume: volume(host), Internal: address(host, 2), Gossip: address(host, 3)},
+		Dir: filepath.Join(s.dir, name), Env: []string{"HOME=" + s.dir}, Log: s.log(t).Source(name),
+		Master: master(host), Volume: volume(host), Internal: address(host, 2), Gossip: address(host, 3),
 	}
 	settings := []string{fmt.Sprintf("rack = %q", s.racks[host]), fmt.Sprint("master.expect = ", hosts), `master.volume_size_limit = "100MB"`}
 	for _, dir := range s.disks[host] {

@@ -184,9 +184,9 @@ type sink struct {
 }
 
 func (m memory) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	return &sink{memory: m, snapshot: snapshot{meta: raft.SnapshotMeta{
+	return &sink{memory: m, meta: raft.SnapshotMeta{
 		Version: version, ID: fmt.Sprintf("%d-%d-%d", term, index, time.Now().UnixMilli()), Index: index, Term: term, Configuration: conf, ConfigurationIndex: confIndex,
-	}}}, nil
+	}}, nil
 }
 
 func (s *sink) Write(b []byte) (int, error) { return s.Buffer.Write(b) }

@@ -88,7 +88,7 @@ func (v *value) Apply(_ uint64, _ time.Time, command []byte) any {
 	cmd, err := catalog.Decode(command)
 	if err != nil {
 		v.run.w.fail("%s cannot read a command: %v", v.run.name, err)
-		return applied{Result: catalog.Result{Err: err}}
+		return applied{Err: err}
 	}
 	next, res := v.now.Apply(cmd)
 	v.seq++

@@ -105,8 +105,7 @@ func (s *server) beats(ctx context.Context) {
 		}
 		last = to
 		if err := s.beat(ctx, to); errors.Is(err, volume.ErrNotLeader) {
-			var not *cluster.NotLeaderError
-			if errors.As(err, &not) {
+			if not, ok := errors.AsType[*cluster.NotLeaderError](err); ok {
 				last = s.w.running(string(not.Internal))
 			}
 		}

@@ -29,7 +29,7 @@ func TestOnlyAHardDiskThatWasIdleHasAPulseWhileItIsSilent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk, pulse := &countedFS{Requests: vfs.Requests{Rotates: c.rotates}}, new(vfs.Pulse)
+				disk, pulse := &countedFS{Rotates: c.rotates}, new(vfs.Pulse)
 				pulse.Feel(disk, "/")
 				watch := func(d time.Duration) {
 					for range d / time.Second {
@@ -53,7 +53,7 @@ func TestAHardDiskThatTheKernelResumesHasAPulse(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		pulse := new(vfs.Pulse)
-		pulse.Feel(&countedFS{Requests: vfs.Requests{Rotates: true}}, "/")
+		pulse.Feel(&countedFS{Rotates: true}, "/")
 		time.Sleep(time.Minute)
 		if silence := time.Since(pulse.LastBeat()); silence > 0 {
 			t.Errorf("it has been silent for %v", silence)

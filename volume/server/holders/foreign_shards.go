@@ -235,7 +235,7 @@ func (fs *ForeignShards) findShards(ctx context.Context, v *foreign.Volume, key 
 // are alive, and for extraResponseGrace at most.
 func (fs *ForeignShards) queryHolders(ctx context.Context, r *shardSet, nodes []volume.Node, wait patience) {
 	row, ok := r.v.Lookup(r.key)
-	r.holders = []shardHolder{{Node: volume.Node{ID: fs.opts.Node}, Shards: r.own, knowsDeletion: ok && row.Deleted()}}
+	r.holders = []shardHolder{{ID: fs.opts.Node, Shards: r.own, knowsDeletion: ok && row.Deleted()}}
 	r.withoutShards = nil
 	type response struct {
 		node volume.Node

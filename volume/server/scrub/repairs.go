@@ -18,7 +18,7 @@ import (
 // read or pass will find it again.
 func (sc *Scrubber) RepairLater(id volume.ID, err error) {
 	if bad, ok := errors.AsType[*volume.CorruptError](err); ok {
-		sc.queueRepair(store.BadPlace{Volume: id, Place: store.Place{Offset: bad.Offset}})
+		sc.queueRepair(store.BadPlace{Volume: id, Offset: bad.Offset})
 	}
 }
 

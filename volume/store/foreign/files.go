@@ -63,7 +63,7 @@ func (v *Volume) livePicks(source int) (picks []Pick) {
 	v.mu.Lock() // nothing is deleted meanwhile
 	for r := range v.files.Load().Index.Rows() {
 		if !r.Deleted() {
-			picks = append(picks, Pick{Source: source, SurveyRow: SurveyRow{Key: r.Key, Offset: r.Offset, Size: r.Size}})
+			picks = append(picks, Pick{Source: source, Key: r.Key, Offset: r.Offset, Size: r.Size})
 		}
 	}
 	v.mu.Unlock()

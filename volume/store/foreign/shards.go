@@ -203,7 +203,7 @@ var ErrBareIndex = errors.New("it is the index of an erasure-coded volume that h
 // length of .dat; otherwise the error is ErrBareIndex.
 func (v *Volume) openShardFiles(vi format.VolumeInfo) (err error) {
 	canOpenWithoutShards := vi.DatSize > 0
-	o := erasure.Options{FS: v.opts.FS, Layout: erasure.Layout{Size: vi.DatSize, Small: v.opts.Small}, Shards: map[int]string{}, Remote: canOpenWithoutShards}
+	o := erasure.Options{FS: v.opts.FS, Size: vi.DatSize, Small: v.opts.Small, Shards: map[int]string{}, Remote: canOpenWithoutShards}
 	o.Data, o.Parity = vi.ShardCounts()
 	v.shards.indexBases = []string{v.opts.Base}
 	for _, dir := range append([]string{filepath.Dir(v.opts.Base)}, v.opts.ShardDirs...) {

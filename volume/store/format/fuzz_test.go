@@ -48,7 +48,7 @@ func FuzzDecodeCheckpoint(f *testing.F) {
 
 func FuzzDecodeMark(f *testing.F) {
 	m := CompactionMark{
-		Compaction: volume.Compaction{Generation: 3, At: 1 << 20, Clock: time.Unix(1e9, 0)}, End: 5 << 20,
+		Generation: 3, At: 1 << 20, Clock: time.Unix(1e9, 0), End: 5 << 20,
 		Checkpoint: Checkpoint{Volume: 7, Copy: 70, Durable: 2<<20 + 8, Committed: 2<<20 + 8, Rows: 5, Sums: Sums{Blocks: []uint32{1, 2}, Last: 3}},
 	}
 	f.Add(m.Encode())

@@ -30,7 +30,7 @@ func (c Copy) Source(ctx context.Context) Source {
 		ID: c.ID, Super: c.Super, Version: needle.V3, Latest: uint64(c.Snapshot.Modified.UnixNano()), ExpiresAt: c.Snapshot.ExpiresAt,
 		Each: func(do func(foreign.Pick) error) error {
 			return c.Snapshot.LiveRows(ctx, func(r format.Row) error {
-				return do(foreign.Pick{SurveyRow: foreign.SurveyRow{Key: r.Key, Offset: r.Offset, Size: r.Size}})
+				return do(foreign.Pick{Key: r.Key, Offset: r.Offset, Size: r.Size})
 			})
 		},
 		Read:   func(ctx context.Context, p foreign.Pick) ([]byte, error) { return c.readRecord(ctx, checked, p) },

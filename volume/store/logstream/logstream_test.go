@@ -116,7 +116,7 @@ func sourceOf(t *testing.T, ttl volume.TTL, o reader.Options, files ...needle.Ne
 		ID: 7, Super: format.SuperBlock{TTL: ttl}, Version: needle.V3, ExpiresAt: reader.New(o, nil).ExpiresAt,
 		Each: func(do func(foreign.Pick) error) (err error) {
 			for i, n := range files {
-				err = errors.Join(err, do(foreign.Pick{SurveyRow: foreign.SurveyRow{Key: n.Key, Offset: int64(i), Size: int32(n.BodySize(needle.V3))}}))
+				err = errors.Join(err, do(foreign.Pick{Key: n.Key, Offset: int64(i), Size: int32(n.BodySize(needle.V3))}))
 			}
 			return err
 		},

@@ -80,7 +80,7 @@ func New(c Config, o Options) *Dir {
 		o.CheckFS = o.FS
 	}
 	return &Dir{Config: c, opts: o, foreignFS: o.FS, turns: make(chan struct{}, maxTurns), longWrite: make(chan struct{}, 1), backlog: make(chan struct{}, 1),
-		monitor: monitor{wakeup: make(chan struct{}, 1), patience: newPatience()}}
+		wakeup: make(chan struct{}, 1), patience: newPatience()}
 }
 
 // maxTurns is enough for a file system to combine the syncs well.

@@ -20,8 +20,7 @@ func sign2(secret []byte, text string) string {
 }
 
 func (r request) headerClaim2(authorization string) (*Claim, error) {
-	colon := strings.LastIndexByte(authorization, ':') // an access key may have one too
-	accessKey, signature := authorization[:max(colon, 0)], authorization[colon+1:]
+	accessKey, signature, _ := strings.CutLast(authorization, ":") // an access key may have a colon too
 	if accessKey == "" || signature == "" {
 		return nil, s3error.New(s3error.InvalidArgument, "An Authorization header of version 2 must have the form AWS ACCESS-KEY:SIGNATURE.")
 	}

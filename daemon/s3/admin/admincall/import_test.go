@@ -47,7 +47,7 @@ func errorOf[T any](_ T, err error) error { return err }
 // held returns a version with a legal hold.
 func held(key string, second, size int64) ImportedVersion {
 	at := time.Unix(second, 0).UTC()
-	return ImportedVersion{Object: metadata.Object{Key: key, Size: size, ETag: "etag", Modified: at, Version: metadata.VersionIDAt(at, 7), Meta: metadata.Meta{Lock: metadata.Lock{LegalHold: new(true)}}}}
+	return ImportedVersion{Key: key, Size: size, ETag: "etag", Modified: at, Version: metadata.VersionIDAt(at, 7), Meta: metadata.Meta{Lock: metadata.Lock{LegalHold: new(true)}}}
 }
 
 func TestOnlyBytesWithTheStatedMD5AreImported(t *testing.T) {

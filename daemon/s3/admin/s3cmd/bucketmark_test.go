@@ -56,7 +56,7 @@ func TestADeclarationMarksOnlyANewBucket(t *testing.T) {
 	var log strings.Builder
 	declared := []declaration.Bucket{{Name: "older", Anonymous: "none", LikeMinIO: new(true)}, {Name: "newer", Anonymous: "none", LikeMinIO: new(true)}}
 	declaration.NewApplier(declaration.Options{
-		Declaration: declaration.Declaration{Buckets: declared}, Metadata: m.store,
+		Buckets: declared, Metadata: m.store,
 		Note: func(context.Context, metadata.Report) {}, Log: slog.New(slog.NewTextHandler(&log, nil)),
 	}).Run(t.Context())
 	if list := m.must("bucket list"); strings.Count(list, "like MinIO") != 1 || !strings.Contains(log.String(), "weedd s3 bucket set older --like-minio") {

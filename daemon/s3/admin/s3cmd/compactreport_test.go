@@ -15,7 +15,7 @@ func TestACompactionSaysWhatItHasFreedAndWhatWaits(t *testing.T) {
 		vol := cluster.ViewVolume{Entry: volume.Entry{Volume: 7, State: volume.StateFull}, Copies: []cluster.ViewCopy{only}}
 		view := cluster.View{Volumes: []cluster.ViewVolume{vol}, S3: &cluster.ViewS3{}}
 		view.S3.Contents = &cluster.S3Contents{}
-		view.Nodes = []cluster.ViewNode{{Node: volume.Node{ID: "full"}, Disks: []volume.DiskReport{{Full: true}}}}
+		view.Nodes = []cluster.ViewNode{{ID: "full", Disks: []volume.DiskReport{{Full: true}}}}
 		return view
 	}
 	type change = func(*cluster.ViewVolume, *cluster.S3Contents)

@@ -59,7 +59,7 @@ func TestTheResultCountsAndNamesAllWhoLoseARightOnce(t *testing.T) {
 
 func TestAnInterruptedRunDoesNotClaimToKnowAllThatItHasRemoved(t *testing.T) {
 	t.Parallel()
-	r := importReport{isInterrupted: true, Buckets: []*s3import.Bucket{{Name: "logs", Counts: s3import.Counts{Removed: 2}}}}
+	r := importReport{isInterrupted: true, Buckets: []*s3import.Bucket{{Name: "logs", Removed: 2}}}
 	if text := r.totals(); !strings.Contains(text, "has removed at least 2 versions") {
 		t.Error(text)
 	}

@@ -60,7 +60,7 @@ func (o *salvageOptions) runFrom(cmd *cobra.Command) error {
 	result := repairResult{Contents: []repairedContent{}}
 	err := o.call(cmd, func(c *admin.Cluster) (err error) {
 		r.store = c.S3()
-		silent := checkOptions{common: common{json: true}}
+		silent := checkOptions{json: true}
 		if err := silent.walk(cmd, c, &checked); err != nil {
 			return err
 		}

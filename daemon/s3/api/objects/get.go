@@ -80,7 +80,7 @@ type getRequest struct {
 
 // parseGet reads the part number and the key of a GetObject or HeadObject, and the response headers that its query overrides.
 func (h *Handlers) parseGet(r *s3request.Request) (get getRequest, err error) {
-	get = getRequest{selector: selector{header: r.HTTP.Header}, signed: r.Caller.AccessKey != "" || r.Caller.Admin}
+	get = getRequest{header: r.HTTP.Header, signed: r.Caller.AccessKey != "" || r.Caller.Admin}
 	if kind := s3request.EncryptionAskedBy(r.HTTP.Header); kind != "" {
 		return get, s3request.InvalidArgument(s3request.EncryptionHeader, kind, "has no meaning in a read")
 	}

@@ -53,7 +53,7 @@ func parsePut(key string, header http.Header) (putRequest, error) {
 	meta, metaErr := parseMeta(header)
 	condition, conditionErr := parseWriteCondition(header)
 	algorithm, algorithmErr := parseAlgorithm(header)
-	put := putRequest{PutObject: metadata.PutObject{Key: key, Meta: meta, Condition: condition}, algorithm: algorithm, header: header}
+	put := putRequest{Key: key, Meta: meta, Condition: condition, algorithm: algorithm, header: header}
 	return put, cmp.Or(metaErr, conditionErr, algorithmErr)
 }
 

@@ -105,7 +105,7 @@ func (w *rewinder) bringBack(k keyHistory) error {
 	if err != nil {
 		return err
 	}
-	put := putRequest{PutObject: metadata.PutObject{Key: old.Key, Meta: w.metaOf(old), Condition: k.whileUnchanged()}, via: metadata.ViaCopy}
+	put := putRequest{Key: old.Key, Meta: w.metaOf(old), Condition: k.whileUnchanged(), via: metadata.ViaCopy}
 	return w.sendContent(bucket, origin, content, put.command)
 }
 

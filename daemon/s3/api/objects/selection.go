@@ -83,7 +83,7 @@ func (s selector) selectFrom(answer metadata.Answer) (selection, error) {
 		return selectPart(answer, s.partNumber)
 	}
 	object := answer.Object
-	whole := selection{Range: web.Range{Length: object.Size}, checksum: object.Checksum.For(object.PartCount)}
+	whole := selection{Length: object.Size, checksum: object.Checksum.For(object.PartCount)}
 	switch want, satisfiable := s.parseRange(object.Size); {
 	case want == nil && satisfiable, !validatorsOf(object).AllowsRange(s.header):
 		return whole, nil
@@ -107,5 +107,5 @@ func selectPart(answer metadata.Answer, number int) (selection, error) {
 			With("PartNumberRequested", strconv.Itoa(number)).With("ActualPartCount", strconv.Itoa(count))
 	}
 	part := object.Parts[0]
-	return selection{Range: web.Range{Start: answer.Skipped, Length: part.Size}, partial: object.Size > 0, checksum: part.Checksum.For(object.PartCount)}, nil
+	return selection{Start: answer.Skipped, Length: part.Size, partial: object.Size > 0, checksum: part.Checksum.For(object.PartCount)}, nil
 }

@@ -81,20 +81,20 @@ func TestOneHostsWrongClockNeverSetsTheStoresTime(t *testing.T) {
 		restarted bool // the leader, after that master went down
 		inDoubt   bool
 	}{
-		{site: site{layout: "Abc"}},
-		{site: site{layout: "Aabc"}},
-		{site: site{layout: "AB"}, inDoubt: true},
-		{site: site{layout: "ABab"}, inDoubt: true},
-		{site: site{layout: "ABc"}},
-		{site: site{layout: "ABc", down: 'B', removed: true}},
-		{site: site{layout: "ABC"}},
-		{site: site{layout: "ABC", down: 'C'}},
-		{site: site{layout: "ABC", down: 'C', removed: true}},
-		{site: site{layout: "ABCa", down: 'C'}},
-		{site: site{layout: "ABCb", down: 'C'}},
-		{site: site{layout: "ABC", down: 'C'}, restarted: true, inDoubt: true},
-		{site: site{layout: "ABCa", down: 'C', removed: true}, restarted: true, inDoubt: true},
-		{site: site{layout: "ABCd", down: 'C'}, restarted: true},
+		{layout: "Abc"},
+		{layout: "Aabc"},
+		{layout: "AB", inDoubt: true},
+		{layout: "ABab", inDoubt: true},
+		{layout: "ABc"},
+		{layout: "ABc", down: 'B', removed: true},
+		{layout: "ABC"},
+		{layout: "ABC", down: 'C'},
+		{layout: "ABC", down: 'C', removed: true},
+		{layout: "ABCa", down: 'C'},
+		{layout: "ABCb", down: 'C'},
+		{layout: "ABC", down: 'C', restarted: true, inDoubt: true},
+		{layout: "ABCa", down: 'C', removed: true, restarted: true, inDoubt: true},
+		{layout: "ABCd", down: 'C', restarted: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			for _, wrongHost := range []byte("ab") {

@@ -68,7 +68,7 @@ func (r *Role) View() *cluster.ViewS3 {
 		}
 		return v
 	}
-	return &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesUnknown, WaitsFor: "the masters have not been asked yet"}}
+	return &cluster.ViewS3{Phase: cluster.NamesUnknown, WaitsFor: "the masters have not been asked yet"}
 }
 
 // readContents sums up what the store holds, and its targets, from the leader's rows. It returns nil if they cannot be

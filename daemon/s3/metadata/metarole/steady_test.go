@@ -13,7 +13,7 @@ func TestASiteIsSteadyUntilItMayHaveLostSomething(t *testing.T) {
 		var r Role
 		r.steady.since = time.Now()
 		lost := &cluster.S3Loss{}
-		v := &cluster.ViewS3{NamesState: cluster.NamesState{Phase: cluster.NamesOpen, Store: "a", Contents: &cluster.S3Contents{S3Sweep: cluster.S3Sweep{Lost: lost}}}}
+		v := &cluster.ViewS3{Phase: cluster.NamesOpen, Store: "a", Contents: &cluster.S3Contents{Lost: lost}}
 		for _, step := range []struct {
 			what     string
 			change   func()

@@ -73,7 +73,7 @@ func (s *surveyor) usage(rows metadata.Reader, index uint64) cluster.S3Usage {
 func usageOf(b *metadata.Bucket) cluster.S3BucketUsage {
 	u := b.Usage
 	return cluster.S3BucketUsage{
-		Name: b.Name, S3Counts: cluster.S3Counts{Objects: u.Objects, OldVersions: u.OldVersions, DeleteMarkers: u.DeleteMarkers, Uploads: u.Uploads, Bytes: u.Bytes},
+		Name: b.Name, Objects: u.Objects, OldVersions: u.OldVersions, DeleteMarkers: u.DeleteMarkers, Uploads: u.Uploads, Bytes: u.Bytes,
 		QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, QuotaUsed: b.Quota.Share(u),
 		Versioning: strings.ToLower(string(b.Versioning)), ObjectLock: b.Lock != nil, PublicBy: b.PublicBy(),
 	}

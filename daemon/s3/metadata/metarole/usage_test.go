@@ -16,7 +16,7 @@ import (
 func TestTheUsageOfTenThousandBucketsIsBounded(t *testing.T) {
 	var all []cluster.S3BucketUsage
 	for i := range int64(10_000) { // the smallest are the fullest
-		all = append(all, cluster.S3BucketUsage{Name: fmt.Sprint("b", i), S3Counts: cluster.S3Counts{Bytes: i, Objects: 1}, QuotaObjects: 1, QuotaUsed: float64(10_000-i) / 10_000})
+		all = append(all, cluster.S3BucketUsage{Name: fmt.Sprint("b", i), Bytes: i, Objects: 1, QuotaObjects: 1, QuotaUsed: float64(10_000-i) / 10_000})
 	}
 	u := sumUp(all)
 	bytes := u.Rest.Bytes

@@ -324,7 +324,7 @@ func (e *Export) add(h holder) {
 		key.Disabled = h.disabled || len(rights.doubts) > 0
 		state, notesOnState := h.stateOfKey(name, rights)
 		e.keys = append(e.keys, plannedKey{
-			PutKey: metadata.PutKey{Key: key, Policies: rights.own, Whole: true},
+			Key: key, Policies: rights.own, Whole: true,
 			copies: copies,
 			notes:  slices.Concat(rights.doubts, notesOnName, notesOnState, rights.warnings),
 			doubts: rights.doubts,

@@ -63,7 +63,7 @@ func TestADeclaredExpectationIsSetOnANewBucketAndAdvisedForAnOldOne(t *testing.T
 		}
 		var log strings.Builder
 		NewApplier(Options{
-			Declaration: Declaration{Buckets: []Bucket{declared}}, Metadata: store,
+			Buckets: []Bucket{declared}, Metadata: store,
 			Note: func(context.Context, metadata.Report) {}, Log: slog.New(slog.NewTextHandler(&log, nil)),
 		}).Run(t.Context())
 		get := metadata.Query{Caller: admin, Bucket: ref, GetBucket: new(policy.GetBucketPolicy)}
@@ -89,7 +89,7 @@ func TestAStartSaysHowToTurnOnADeclaredKey(t *testing.T) {
 			var log strings.Builder
 			key, _ := NewKey("root", "secret")
 			NewApplier(Options{
-				Declaration: Declaration{Key: key}, Metadata: store, IsOnlyHost: func() bool { return true },
+				Key: key, Metadata: store, IsOnlyHost: func() bool { return true },
 				Note: func(context.Context, metadata.Report) {}, Log: slog.New(slog.NewTextHandler(&log, nil)),
 			}).Run(t.Context())
 			return log.String()

@@ -59,7 +59,7 @@ func TestASecretReturnsOnlyIfADeclarationHasReplacedIt(t *testing.T) {
 					key.AccessKey = "other"
 				}
 				err = NewApplier(Options{
-					Declaration: Declaration{Key: key}, Metadata: store, IsOnlyHost: func() bool { return isAlone },
+					Key: key, Metadata: store, IsOnlyHost: func() bool { return isAlone },
 					Note: func(context.Context, metadata.Report) {}, Log: slog.New(slog.DiscardHandler),
 				}).apply(t.Context())
 			}

@@ -17,7 +17,7 @@ import (
 func (d *Disk) Mount(image *os.File, dir string) (unmount func() error, err error) {
 	root := new(fs.Inode)
 	server, err := fs.Mount(dir, root, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, MaxWrite: 1 << 20, DisableSplice: true},
+		DirectMountStrict: true, MaxWrite: 1 << 20, DisableSplice: true,
 		OnAdd: func(ctx context.Context) {
 			root.AddChild("disk", root.NewPersistentInode(ctx, &slowFile{disk: d, image: image}, fs.StableAttr{}), false)
 		},

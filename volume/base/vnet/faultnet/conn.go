@@ -21,7 +21,7 @@ type conn struct {
 }
 
 func (h *Host) newConn(s *stream) *conn {
-	c := &conn{descriptor: descriptor{host: h}, stream: s}
+	c := &conn{host: h, stream: s}
 	h.sockets[c] = struct{}{}
 	return c
 }

@@ -32,7 +32,7 @@ func (h *Host) Listen(addr string, keepAlive net.KeepAliveConfig) (net.Listener,
 	if err != nil {
 		return nil, opError("listen", nil, net.TCPAddrFromAddrPort(at), err)
 	}
-	l := &listener{descriptor: descriptor{host: h}, addr: at, keepAlive: keepAlive}
+	l := &listener{host: h, addr: at, keepAlive: keepAlive}
 	l.acceptors.init(h.net)
 	h.machine.listeners[at.Port()], h.sockets[l] = l, struct{}{}
 	return l, nil

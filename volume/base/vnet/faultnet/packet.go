@@ -38,7 +38,7 @@ func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
 	if err != nil {
 		return nil, opError("listen", nil, net.UDPAddrFromAddrPort(at), err)
 	}
-	c := &packetConn{descriptor: descriptor{host: h}, addr: at}
+	c := &packetConn{host: h, addr: at}
 	c.readers.init(h.net)
 	c.writers.init(h.net)
 	h.machine.packets[at.Port()], h.sockets[c] = c, struct{}{}
