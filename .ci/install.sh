@@ -38,7 +38,7 @@ install_watchers() {
   command -v firefox-esr >/dev/null || apt_install firefox-esr || echo "firefox-esr could not be installed" >&2
   export NODE_PATH=${NODE_PATH:+$NODE_PATH:}$cache/node_modules PATH=$cache/node_modules/.bin:$PATH
   # In one call: npm removes what an earlier one has installed.
-  local libraries=(playwright-core@1.66.1 axe-core@4.14.2 oidc-provider@9.17.0 @aws-sdk/{client-s3,lib-storage,s3-presigned-post,s3-request-presigner}@3.1203.0)
+  local libraries=(playwright-core@1.66.1 axe-core@4.14.2 oidc-provider@9.17.0 @aws-sdk/{client-s3,lib-storage,s3-presigned-post,s3-request-presigner}@3.1197.0)
   libraries+=(minio@8.0.7 eslint@10.17.0 @eslint/js@10.0.1 globals@17.16.0 typescript@7.1.2)
   libraries+=(playwright-for-esr@npm:playwright-core@1.64.1) # a later one sends a command that Firefox ESR lacks
   if ! node -e 'process.argv.slice(1).forEach(name => require(name.split("@npm:")[0]))' "${libraries[@]%@*}" 2>/dev/null; then
