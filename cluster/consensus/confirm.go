@@ -139,7 +139,7 @@ func (l *Leadership) callMember(s raft.Server) {
 	header := g.rpcHeader()
 	for l.needsCall(string(s.ID)) {
 		var resp raft.AppendEntriesResponse
-		err := g.transport.appendEntries(s.ID, s.Address, &raft.AppendEntriesRequest{RPCHeader: header, Term: l.term, Leader: header.Addr}, &resp)
+		err := g.transport.appendEntries(s.ID, s.Address, &raft.AppendEntriesRequest{RPCHeader: header, Term: l.term}, &resp)
 		if err != nil || resp.Term != l.term {
 			pace.Sleep(l.ctx, g.opt.Heartbeat) // raft's own heartbeats go on meanwhile
 			l.endCalls(string(s.ID))

@@ -225,7 +225,7 @@ func (r *replacement) probe(members []Member) (prompt []probeResult) {
 func (r *replacement) call(m Member) probeResult {
 	id, header := raft.ServerID(m.RaftID), r.group.rpcHeader()
 	var resp raft.AppendEntriesResponse
-	req := &raft.AppendEntriesRequest{RPCHeader: header, Term: probeTerm, Leader: header.Addr}
+	req := &raft.AppendEntriesRequest{RPCHeader: header, Term: probeTerm}
 	if err := r.group.transport.NetworkTransport.AppendEntries(id, target(id, raft.ServerAddress(m.Addr)), req, &resp); err != nil {
 		return probeResult{}
 	}

@@ -34,6 +34,7 @@ func keysOf(fs vfs.FS) []*Key {
 }
 
 func newKey(t testing.TB) *Key {
+	//lint:ignore SA1019 older releases of age-keygen make such keys
 	identity, err := age.GenerateX25519Identity()
 	must(t, err)
 	keys, err := ParseKeys("# created: today\n" + identity.String() + "\n")

@@ -134,7 +134,7 @@ func TestTheAdviceForAnUnknownAuthorityWorks(t *testing.T) {
 func TestCommandsOnAnEncryptedBackup(t *testing.T) {
 	t.Parallel()
 	newKeyFile := func() (path, secret string) {
-		identity, err := age.GenerateX25519Identity()
+		identity, err := age.GenerateHybridIdentity()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -55,7 +55,7 @@ func bucketPlace(h *backupHost) *backupPlace {
 }
 
 func (p *backupPlace) encrypted() *backupPlace {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	file := filepath.Join(p.h.t.TempDir(), "key")
 	if err != nil || os.WriteFile(file, []byte(identity.String()), 0o600) != nil {
 		p.h.t.Fatal("no key")

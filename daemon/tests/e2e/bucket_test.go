@@ -262,6 +262,7 @@ func inTurns(injected map[string]int) func(int, *http.Request) buckettest.Fault 
 func outliveAllHosts(direct s3Server, binary string) {
 	t := direct.T
 	target, proxy := direct.behindProxy()
+	//lint:ignore SA1019 Debian's age reads no other keys
 	ageKey, storeKey := tempFile(t, must(age.GenerateX25519Identity())(t).String()), tempFile(t, strings.Repeat("2c", 32))
 	old := startWeedd(t, binary, true, "WEEDD_S3_ENCRYPTION_KEY="+storeKey)
 	old.weedd(0, "s3", "encryption", "use", "--master", old.node.master())

@@ -79,7 +79,7 @@ func TestBucketCosts(t *testing.T) {
 		flags  []string
 	}{
 		{"few", objectSet{0, 100, 4 << 10}, 1, nil},
-		{"small", objectSet{0, 100_000, 4 << 10}, 1, []string{"--age-key", tempFile(t, must(age.GenerateX25519Identity())(t).String())}},
+		{"small", objectSet{0, 100_000, 4 << 10}, 1, []string{"--age-key", tempFile(t, must(age.GenerateHybridIdentity())(t).String())}},
 		{"large", objectSet{0, 32, 16 << 20}, *bucketRounds, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -155,6 +155,7 @@ func (o *releasedObjects) check(t *testing.T, n *node) {
 func refusesEncryptedBackup(t *testing.T, released, binary string, n *node) {
 	t.Helper()
 	dir, key := filepath.Join(t.TempDir(), "backups"), filepath.Join(t.TempDir(), "key")
+	//lint:ignore SA1019 the backups of earlier releases have such keys
 	check(t, os.WriteFile(key, []byte(must(age.GenerateX25519Identity())(t).String()), 0o600))
 	succeeds(t, binary, "backup", dir, "--age-key", key, "--master", n.master())
 	for _, args := range [][]string{{"backup", dir, "--master", n.master()}, {"backup", "prune", dir, "--keep-last", "1"}, {"restore", dir, "--master", n.master()}} {

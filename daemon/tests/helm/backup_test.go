@@ -19,7 +19,7 @@ const (
 
 // backupJobs runs the pods of both CronJobs. Their bucket is in a second release.
 func backupJobs(t *testing.T, s store) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	must(t, err)
 	s.control.addSecret(t, "backup", map[string]string{
 		"age-key":     identity.String(),

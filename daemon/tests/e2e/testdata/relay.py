@@ -3,15 +3,16 @@
 import signal
 import ssl
 import sys
+from typing import Any
 
-from aiosmtpd.controller import Controller
-from aiosmtpd.handlers import Mailbox
-from aiosmtpd.smtp import AuthResult
+from aiosmtpd.controller import Controller  # type: ignore[import-not-found]
+from aiosmtpd.handlers import Mailbox  # type: ignore[import-not-found]
+from aiosmtpd.smtp import AuthResult  # type: ignore[import-not-found]
 
 host, port, cert, key, password, maildir = sys.argv[1:]
 
 
-def authenticate(_server, _session, _envelope, _mechanism, login):
+def authenticate(_server: Any, _session: Any, _envelope: Any, _mechanism: str, login: Any) -> Any:
     return AuthResult(success=login.password.decode() == password, handled=False)
 
 
