@@ -149,17 +149,34 @@ func (r *settingsRestore) givesWay(declared metadata.Key, saved []metadata.Key) 
 		r.report.Withdrawn = append(r.report.Withdrawn, "key "+declared.Name)
 	case i < 0:
 		return false
-	case known, slices.Contains(r.opt.ReplaceKeys, saved[i].Name):
+	case slices.Contains(r.opt.ReplaceKeys, saved[i].Name):
 	case declared.Name == declaration.KeyName || declared.Name == saved[i].Name: // only that of s3.access_key takes another's place
-		if replacesFirst := !slices.ContainsFunc(saved[i].Further, isDeclared); replacesFirst {
-			r.marks.saved = declaration.WithReplaced(r.marks.saved, saved[i])
-		}
-		saved[i] = withDeclaredSecret(saved[i], declared)
+		saved[i] = r.afterDeclaration(saved[i], declared)
 	}
 	if i >= 0 {
 		r.marks.successors = append(r.marks.successors, saved[i].Name)
 	}
 	return true
+}
+
+// afterDeclaration returns a key of the backup as a start with the declared key would leave it.
+func (r *settingsRestore) afterDeclaration(saved, declared metadata.Key) metadata.Key {
+	stored := saved // with the access key whose secret is at stake
+	for _, further := range saved.Further {
+		if further.ID == declared.AccessKey {
+			stored = saved.WithFirst(further)
+		}
+	}
+	added, replaces := declaration.Replace(r.marks.saved, &stored, &declared)
+	if replaces {
+		r.marks.saved = append(r.marks.saved, added...)
+		return withDeclaredSecret(saved, declared)
+	}
+	if isOpen := stored.Secret != ""; isOpen && stored.Secret != declared.Secret {
+		r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("The secret that the configuration declares for key %s no longer works. "+
+			"It had been replaced before the backup, whose secret works now. To end that, declare a new secret, and restart the masters.", saved.Name))
+	}
+	return saved
 }
 
 // withDeclaredSecret returns a key of the backup with the secret of a declared key. It keeps its policies, and does not

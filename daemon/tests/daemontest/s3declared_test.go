@@ -160,7 +160,11 @@ func TestARestoreIntoADeclaredStore(t *testing.T) {
 
 				h.rebuild(declaring(c.declared, "photos", "gone", "new"))
 				wantS3Status(t, h.node(), c.declared, "PUT /new/early", http.StatusOK)
-				h.restore(0, "", "so removed here too", "bucket gone")
+				says := []string{"so removed here too", "bucket gone"}
+				if c.before == &rotate {
+					says = append(says, "declares for key declared no longer works")
+				}
+				h.restore(0, "", says...)
 				h.c.Expect("a declared secret has no effect")
 				restartDeclaring(h.c, 0, c.declared, "photos", "gone", "new")
 				for _, key := range c.works {
@@ -194,6 +198,25 @@ func TestTheBackupsSecretReturnsAfterARestoreUnderAnother(t *testing.T) {
 		restartDeclaring(h.c, 0, usual, "photos")
 		wantS3Status(t, h.node(), usual, "GET /photos/a", http.StatusOK)
 		wantS3Status(t, h.node(), temporary, "GET /photos/a", http.StatusForbidden)
+	})
+}
+
+func TestASecretThatHasReturnedSinceTheBackupOutlastsTheRestore(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		usual, between := rootWith("one"), rootWith("two")
+		h := &s3BackupHost{backupHost: newBackupHost(t, daemontest.Start(t, 1, declaring(usual, "photos")))}
+		wantS3Status(t, h.node(), usual, "PUT /photos/a", http.StatusOK)
+		restartDeclaring(h.c, 0, between, "photos")
+		wantS3Status(t, h.node(), between, "GET /photos/a", http.StatusOK)
+		h.run(0, "backup /b --master "+h.node().Self.MasterHTTP)
+		h.rebuild(declaring(usual))
+		wantS3Status(t, h.node(), usual, "GET /", http.StatusOK)
+		h.restore(0, "")
+		wantS3Status(t, h.node(), usual, "GET /photos/a", http.StatusOK)
+		wantS3Status(t, h.node(), between, "GET /photos/a", http.StatusForbidden)
+
+		restartDeclaring(h.c, 0, between, "photos")
+		wantS3Status(t, h.node(), between, "GET /photos/a", http.StatusOK)
 	})
 }
 

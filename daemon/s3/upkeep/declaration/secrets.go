@@ -44,12 +44,21 @@ func (h history) isInItsTurn(key *metadata.Key) bool {
 	return !key.Disabled && !key.Inactive && h.turns(key) > 0 && !slices.Contains(h, h.replacedMark(key))
 }
 
-// WithReplaced returns a store's marks as they are once a declaration has replaced the secret of key.
-func WithReplaced(marks []metadata.Mark, key metadata.Key) []metadata.Mark {
-	if h := history(marks); h.isInItsTurn(&key) {
-		return append(marks, h.replacedMark(&key))
+// Replace is for a restore. It reports whether a declared secret takes the place of a stored one, in a store with these
+// marks. If so, it returns the marks that record that.
+func Replace(marks []metadata.Mark, stored, declared *metadata.Key) (added []metadata.Mark, replaces bool) {
+	h := history(marks)
+	if h.isInItsTurn(stored) {
+		added = append(added, h.replacedMark(stored))
 	}
-	return marks
+	turns := h.turns(declared)
+	if turns == 0 {
+		return added, true
+	}
+	if added == nil || !slices.Contains(h, h.replacedMark(declared)) {
+		return nil, false
+	}
+	return append(added, turnMark(declared, turns+1)), true
 }
 
 // declareKey applies the secret of c, if that is new or may return.
