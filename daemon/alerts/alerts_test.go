@@ -166,7 +166,7 @@ func TestEachDeadDiskIsToldOnceAndSoIsTheirEnd(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.list(append(degraded(1000), deadDisk("/d1"))...)
 		w.wantSilence(4 * time.Minute)
-		m := w.wantMessage(2*time.Minute, "weedd office: 1 error", "1000 like this one: volume 0", "→ weedd disk replace /d1\n", "(10.0.0.0)")
+		m := w.wantMessage(2*time.Minute, "weedd office: 1 error: disk /d1 is dead\nError: disk /d1", "1000 like this one: volume 0", "→ weedd disk replace /d1\n", "(10.0.0.0)")
 		if strings.Count(m.Body, "\n") > 8 {
 			t.Errorf("the message is long:\n%s", m.Body)
 		}

@@ -116,7 +116,7 @@ func (o *outlet) send(ctx context.Context, status Status, r report) {
 			o.failingSince.Format("2006-01-02 15:04 MST"), signature)
 	}
 	err := o.Network.Send(ctx, o.address, channel.Message{
-		Subject: o.subject(status.Health), Urgent: r.hasError(),
+		Subject: o.subject(r.headline(status.Health)), Urgent: r.hasError(),
 		Body: func(limit int) string { return r.text(signature, limit) },
 	})
 	switch {

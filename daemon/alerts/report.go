@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"weedd/cluster"
 	"weedd/volume"
@@ -22,8 +23,8 @@ type toldProblem struct {
 	What string `json:"what"`
 }
 
-// maxWhat is the most characters of a problem's sentence in a message.
-const maxWhat = 400
+// The most characters of a problem's sentence in a message, and in its subject.
+const maxWhat, maxHeadline = 400, 70
 
 func (r record) has(id identity) bool {
 	return slices.ContainsFunc(r.Problems, func(p toldProblem) bool { return p.identity == id })
@@ -57,7 +58,29 @@ func (k *tracker) compare(told record, skips func(identity) bool) (r report) {
 			r.told = append(r.told, toldProblem{t.identity, t.sentence()})
 		}
 	}
+	r.begun, r.lasts = errorsFirst(r.begun), errorsFirst(r.lasts)
 	return r
+}
+
+func errorsFirst(troubles []*trouble) []*trouble {
+	var errors, warnings []*trouble
+	for _, t := range troubles {
+		if t.isError() {
+			errors = append(errors, t)
+		} else {
+			warnings = append(warnings, t)
+		}
+	}
+	return append(errors, warnings...)
+}
+
+// headline returns the health. If that only counts the errors, it adds the beginning of the first problem.
+func (r report) headline(health string) string {
+	listed := slices.Concat(r.begun, r.lasts)
+	if onlyCounts := strings.IndexFunc(health, unicode.IsDigit) == 0; !onlyCounts || len(listed) == 0 {
+		return health
+	}
+	return health + ": " + shorten(listed[0].sentence(), maxHeadline)
 }
 
 func (r report) hasNews() bool { return r.hasDue || len(r.ended) > 0 }
@@ -115,12 +138,13 @@ func paragraphsOf(troubles []*trouble) (paragraphs [][]string) {
 	return paragraphs
 }
 
-func (t *trouble) sentence() string {
-	what := []rune(t.problems.String())
-	if len(what) > maxWhat {
-		return string(what[:maxWhat]) + "…"
+func (t *trouble) sentence() string { return shorten(t.problems.String(), maxWhat) }
+
+func shorten(text string, limit int) string {
+	if characters := []rune(text); len(characters) > limit {
+		return string(characters[:limit]) + "…"
 	}
-	return string(what)
+	return text
 }
 
 // joinLines returns a paragraph. A name in one of the lines cannot begin another.
