@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"sync"
@@ -42,6 +43,12 @@ func inspectDisks(ctx context.Context, cfg config.Config, inspect dirInspector, 
 	f.Expect, home.Runs = 0, runs
 	if unanswered != nil && os.Geteuid() != 0 && slices.ContainsFunc(sights, func(s diskset.Sight) bool { return s.Trouble == cluster.DiskFailing }) {
 		return home, errors.New("the disks, which this user may not use")
+	}
+	if roster == nil && runs && unanswered != nil {
+		f.BadDisks = append(f.BadDisks, doctor.Finding{
+			What: fmt.Sprintf("no disk of a store is mounted, and weedd does not say which it lacks (%v)", unanswered),
+			Do:   "check the cables and the mounts",
+		})
 	}
 	if roster == nil && !runs {
 		for _, cause := range diskset.CheckNewStore(cfg, sights) {

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,5 +61,27 @@ func TestDoctorOnAHostWithDisksThatDoesNotRun(t *testing.T) {
 	must(os.RemoveAll(diskset.NodeDir(paths[1])))
 	if bad, inUse := examine(paths[2]); !strings.Contains(bad, "disk disk2 is missing") || !strings.Contains(bad, "disk disk3 is hanging") || inUse != 2 {
 		t.Errorf("with an empty mount point and a disk that hangs: %d in use, %s", inUse, bad)
+	}
+}
+
+func TestDoctorFailsIfNoDiskIsMountedAndWeeddDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	cfg := config.Config{Disks: []string{t.TempDir() + "/disk{1...3}"}}
+	cfg.Master.HTTP.Port = closedAtOnce(t)
+	supervisor, err := net.Listen("unix", diskset.Socket(cfg.Master.HTTP.Port))
+	if err != nil {
+		t.Skip("NOT CHECKED: no abstract sockets here")
+	}
+	defer supervisor.Close()
+	go func() {
+		if conn, err := supervisor.Accept(); err == nil {
+			conn.Close()
+		}
+	}()
+	var f doctor.Facts
+	inspect := func(_ context.Context, path string) (dirFacts, error) { return inspectDir(path), nil }
+	_, _ = inspectDisks(t.Context(), cfg, inspect, &f)
+	if !strings.Contains(fmt.Sprint(f.BadDisks), "no disk of a store is mounted") {
+		t.Errorf("the findings are %v", f.BadDisks)
 	}
 }

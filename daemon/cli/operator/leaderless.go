@@ -39,6 +39,9 @@ func printOwnDisks(ctx context.Context, opt statusOptions, out io.Writer) error 
 		return nil
 	}
 	a, err := (&diskRequester{masters: opt.masters}).call(ctx, diskset.Request{})
+	if _, isStranger := errors.AsType[diskset.StrangerError](err); isStranger { // as is weedd without its unit and all its disks
+		return command.WithExitCode(command.ExitUnreachable, fmt.Errorf("no master answers, and the disks may not be mounted: %w", err))
+	}
 	masters := slices.DeleteFunc(a.Members(), func(d cluster.HostDisk) bool { return !d.Master })
 	if err != nil || len(a.Faulty()) == 0 {
 		return nil

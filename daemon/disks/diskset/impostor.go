@@ -20,8 +20,15 @@ func (a Answer) checkSender(r Request) error {
 	if user == 0 || user == os.Geteuid() || runsUnit(user) || slices.ContainsFunc(a.Disks, ownsDisk) {
 		return nil
 	}
-	return fmt.Errorf("a program of user %d has answered in place of weedd, and that user has neither the unit nor the other disks; "+
-		"`ss -xlp | grep weedd-disks` shows the program. If it is your weedd, run this command as that user, who must own any new disk", user)
+	return StrangerError{user}
+}
+
+// StrangerError says that a user has answered who cannot be shown to run this host's weedd.
+type StrangerError struct{ User int }
+
+func (e StrangerError) Error() string {
+	return fmt.Sprintf("a program of user %d has answered in place of weedd, and that user has neither the unit nor the other disks; "+
+		"`ss -xlp | grep weedd-disks` shows the program. If it is your weedd, run this command as that user, who must own any new disk", e.User)
 }
 
 // runsUnit reports whether the user has the directory that systemd makes for a unit of weedd.
