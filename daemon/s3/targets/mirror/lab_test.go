@@ -160,6 +160,7 @@ func inLab(t *testing.T, test func(l *lab)) {
 		must(t, err)
 		server := &http.Server{Handler: l.proxy, BaseContext: func(net.Listener) context.Context { return t.Context() }}
 		go server.Serve(listener)
+		defer time.Sleep(time.Second) // in fake time: the server pauses before it closes a connection with an unread body
 		defer server.Close()
 		l.source = mirror.Source{Metadata: l.here.metadata, Blobs: l.here.blobs, Dial: host.DialContext}
 		l.target = metadata.Target{
