@@ -13,9 +13,10 @@ const (
 	comparedWeeks = 4
 	growingWeeks  = 3
 
-	// The warning begins when fewer than warnDays were left for all of warnAfter, so a month ahead.
-	warnDays  = 33
-	warnAfter = 3 * Day
+	// The warning begins when fewer than warnDays were left for all of warnAfter, so a month ahead. On some day
+	// of any week, a shorter import falls into only one of the compared weeks, so chance cannot add a third.
+	warnDays  = 37
+	warnAfter = week
 )
 
 // CalmDays is how many days must be left to end the warning. It is far above warnDays, since each beginning and each
