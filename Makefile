@@ -13,7 +13,7 @@ FORMATS     ?= deb rpm
 BUILDER     ?= docker
 GOARCH      ?= $(shell $(GO) env GOARCH)
 STATICCHECK  = honnef.co/go/tools/cmd/staticcheck@v0.8.2
-NFPM         = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+NFPM         = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 COMPILE      = $(GO) build -ldflags '-s -w -X main.version=$(VERSION)'
 
 # All targets, and the tests that build the program, share one compilation of the dependencies.
