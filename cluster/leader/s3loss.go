@@ -34,7 +34,7 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	}
 	p := warnProblem(objectsLost, "%s of S3 %s for lack of %s of data, %s in all; weedd s3 check lists them",
 		objects, surelyUnreadable, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
-	p = withFirstStep(p, "%s, which repairs those that the backup has; or upload them again, or delete them; "+
+	p = withFirstStep(p, "%s, which repairs those that the backup has; or upload them again, or delete them (for the objects of a backup program, see Lost objects in EMERGENCIES.md); "+
 		"a replica gets them from its source by itself; only after that, accept the loss of the rest",
 		v.Backup.RestoreAdvice("s3:// --repair"))
 	if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return len(n.Aside) > 0 }) {
