@@ -202,6 +202,9 @@ const (
 	ObjectsLost    = "objects-lost"
 )
 
+// BucketNearQuota is the type of the problem of buckets that soon refuse uploads, or do so already.
+const BucketNearQuota = "bucket-near-quota"
+
 // hasDegraded reports whether any volume is degraded, listed or not. New volumes do not count.
 func (v View) hasDegraded() bool {
 	if v.Summary != nil {

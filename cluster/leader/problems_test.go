@@ -351,6 +351,7 @@ func valueOfType(t *testing.T, value ast.Expr) string {
 	text := map[string]string{
 		"ProblemNodeDown": cluster.ProblemNodeDown, "ProblemMasterDown": cluster.ProblemMasterDown, "ProblemDiskOutOfUse": cluster.ProblemDiskOutOfUse,
 		"BucketOverdue": cluster.BucketOverdue, "UploadsRefused": cluster.UploadsRefused, "ObjectsLost": cluster.ObjectsLost,
+		"BucketNearQuota": cluster.BucketNearQuota,
 	}[name]
 	if text == "" {
 		t.Fatalf("add cluster.%s here", name)

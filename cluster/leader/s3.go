@@ -24,7 +24,7 @@ const (
 	sweepStopped      problemType = "sweep-stopped"
 	sweepIncomplete   problemType = "sweep-incomplete"
 	garbageOverdue    problemType = "garbage-overdue"
-	nearQuota         problemType = "bucket-near-quota"
+	nearQuota         problemType = cluster.BucketNearQuota
 	accessKeyExpires  problemType = "access-key-expires"
 	importUnfinished  problemType = "import-unfinished"
 	auditDrops        problemType = "audit-log-drops"
@@ -253,7 +253,14 @@ func quotaProblems(u cluster.S3Usage) []cluster.ViewProblem {
 	if u.NearQuota > 1 {
 		what = fmt.Sprintf("%d buckets are near their quota or at it; %s", u.NearQuota, what)
 	}
+	var names []string
+	for _, b := range u.Listed {
+		if b.QuotaUsed >= cluster.NearQuota {
+			names = append(names, b.Name)
+		}
+	}
 	p := infoProblem(nearQuota, "%s", what)
+	p.About = strings.Join(slices.Sorted(slices.Values(names)), " ") // so a further bucket is news to the owner
 	return []cluster.ViewProblem{withFirstStep(p, "delete objects or old versions, "+
 		"or raise the quota with weedd s3 bucket set; weedd s3 bucket list shows the usage")}
 }

@@ -337,6 +337,14 @@ func TestRefusedUploadsAndLostObjectsAreToldAsErrors(t *testing.T) {
 	})
 }
 
+func TestABucketNearItsQuotaIsToldOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.list(cluster.ViewProblem{Type: cluster.BucketNearQuota, Severity: cluster.SeverityInfo, What: "bucket a uses 90%"})
+		w.wantMessage(31*time.Minute, "office: healthy, but bucket a uses 90%", "Warning: bucket a")
+		w.wantSilence(50 * time.Hour)
+	})
+}
+
 func TestAnotherChannelTellsOfADeadOne(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.addHeartbeat()

@@ -74,13 +74,20 @@ func errorsFirst(troubles []*trouble) []*trouble {
 	return append(errors, warnings...)
 }
 
-// headline returns the health. If that only counts the errors, it adds the beginning of the first problem.
+// headline returns the health. If that only counts errors, or says "healthy", it adds the first problem's beginning.
 func (r report) headline(health string) string {
 	listed := slices.Concat(r.begun, r.lasts)
-	if onlyCounts := strings.IndexFunc(health, unicode.IsDigit) == 0; !onlyCounts || len(listed) == 0 {
+	if len(listed) == 0 {
 		return health
 	}
-	return health + ": " + shorten(listed[0].sentence(), maxHeadline)
+	first := shorten(listed[0].sentence(), maxHeadline)
+	switch {
+	case strings.IndexFunc(health, unicode.IsDigit) == 0:
+		return health + ": " + first
+	case strings.HasPrefix(health, "healthy"):
+		return "healthy, but " + first
+	}
+	return health
 }
 
 func (r report) hasNews() bool { return r.hasDue || len(r.ended) > 0 }

@@ -82,12 +82,9 @@ func (k *tracker) list(problems []cluster.ViewProblem) {
 	k.present = nil
 	seen := map[identity]bool{}
 	for _, p := range problems {
-		if p.Severity == cluster.SeverityInfo {
+		id := identity{p.Type, severityForOwner(p), p.About}
+		if id.Severity == cluster.SeverityInfo {
 			continue
-		}
-		id := identity{p.Type, p.Severity, p.About}
-		if p.Type == cluster.UploadsRefused || p.Type == cluster.ObjectsLost { // for the owner these are errors
-			id.Severity = cluster.SeverityError
 		}
 		if k.troubles[id] == nil {
 			k.troubles[id] = &trouble{identity: id}
@@ -99,6 +96,17 @@ func (k *tracker) list(problems []cluster.ViewProblem) {
 		}
 		t.problems = append(t.problems, p)
 	}
+}
+
+// severityForOwner is higher than the status's where the store works as it should, but its data does not arrive or is gone.
+func severityForOwner(p cluster.ViewProblem) string {
+	switch p.Type {
+	case cluster.UploadsRefused, cluster.ObjectsLost:
+		return cluster.SeverityError
+	case cluster.BucketNearQuota:
+		return cluster.SeverityWarn
+	}
+	return p.Severity
 }
 
 // hasEnded reports whether a problem has been absent for long enough. It may have been told before this tracker began.
