@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -34,6 +35,9 @@ func checkMessages(f Facts, found *findings) {
 		faults = f.Self.BadChannels
 	}
 	for _, fault := range faults {
+		if f.Self == nil && strings.Contains(fault, fs.ErrPermission.Error()) { // only for this user, perhaps
+			continue
+		}
 		found.warn(fault, "put one URL into that file, let weedd's user read it, and run weedd alerts test")
 	}
 }
