@@ -101,13 +101,17 @@ contents:
   - {src: ../../../../daemon/s3/console/testdata/browser.png, dst: /usr/share/doc/weedd/cluster/s3/filebrowser/testdata/browser.png, type: symlink}
   - {src: docs/guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/RUNNING.md, type: symlink}
   - {src: internals/ADOPTION.md, dst: /usr/share/doc/weedd/daemon/docs/ADOPTION.md, type: symlink}
+  - {src: guide/ALERTS.md, dst: /usr/share/doc/weedd/daemon/docs/ALERTS.md, type: symlink}
   - {src: internals/ARCHITECTURE.md, dst: /usr/share/doc/weedd/daemon/docs/ARCHITECTURE.md, type: symlink}
   - {src: internals/BACKUP-FORMAT.md, dst: /usr/share/doc/weedd/daemon/docs/BACKUP-FORMAT.md, type: symlink}
+  - {src: guide/BACKUP-PROGRAMS.md, dst: /usr/share/doc/weedd/daemon/docs/BACKUP-PROGRAMS.md, type: symlink}
   - {src: guide/BACKUP.md, dst: /usr/share/doc/weedd/daemon/docs/BACKUP.md, type: symlink}
+  - {src: internals/BENCHMARKS.md, dst: /usr/share/doc/weedd/daemon/docs/BENCHMARKS.md, type: symlink}
   - {src: reference/CHANGELOG.md, dst: /usr/share/doc/weedd/daemon/docs/CHANGELOG.md, type: symlink}
   - {src: reference/CLIENTS.md, dst: /usr/share/doc/weedd/daemon/docs/CLIENTS.md, type: symlink}
   - {src: internals/STORAGE.md, dst: /usr/share/doc/weedd/daemon/docs/COMPACTION.md, type: symlink}
   - {src: reference/COMPATIBILITY.md, dst: /usr/share/doc/weedd/daemon/docs/COMPATIBILITY.md, type: symlink}
+  - {src: internals/CORNER-CASES.md, dst: /usr/share/doc/weedd/daemon/docs/CORNER-CASES.md, type: symlink}
   - {src: seaweedfs/DIFFERENCES.md, dst: /usr/share/doc/weedd/daemon/docs/DIFFERENCES.md, type: symlink}
   - {src: internals/MASTERS.md, dst: /usr/share/doc/weedd/daemon/docs/DISASTERS.md, type: symlink}
   - {src: internals/STORAGE.md, dst: /usr/share/doc/weedd/daemon/docs/DISKS.md, type: symlink}
@@ -131,6 +135,7 @@ contents:
   - {src: internals/PACKAGES.md, dst: /usr/share/doc/weedd/daemon/docs/PACKAGES.md, type: symlink}
   - {src: reference/FIGURES.md, dst: /usr/share/doc/weedd/daemon/docs/PERFORMANCE.md, type: symlink}
   - {src: internals/PLACEMENT.md, dst: /usr/share/doc/weedd/daemon/docs/PLACEMENT.md, type: symlink}
+  - {src: reference/PROMISES.md, dst: /usr/share/doc/weedd/daemon/docs/PROMISES.md, type: symlink}
   - {src: internals/REPLICATION.md, dst: /usr/share/doc/weedd/daemon/docs/REPLICATION.md, type: symlink}
   - {src: internals/RULES.md, dst: /usr/share/doc/weedd/daemon/docs/RULES.md, type: symlink}
   - {src: guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/docs/RUNNING.md, type: symlink}
@@ -151,6 +156,7 @@ contents:
   - {src: internals/STORAGE.md, dst: /usr/share/doc/weedd/daemon/docs/STORAGE.md, type: symlink}
   - {src: reference/TOOLS.md, dst: /usr/share/doc/weedd/daemon/docs/TOOLS.md, type: symlink}
   - {src: reference/METRICS.md, dst: /usr/share/doc/weedd/daemon/docs/TRACING.md, type: symlink}
+  - {src: guide/TWO-HOSTS.md, dst: /usr/share/doc/weedd/daemon/docs/TWO-HOSTS.md, type: symlink}
   - {src: reference/openapi.json, dst: /usr/share/doc/weedd/daemon/docs/openapi.json, type: symlink}
 
   # With these, a page that is opened by such a path finds the pages that it links to.
