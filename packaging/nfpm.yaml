@@ -154,6 +154,7 @@ contents:
   - {src: internals/SHARDS.md, dst: /usr/share/doc/weedd/daemon/docs/SHARDS.md, type: symlink}
   - {src: guide/OPERATE.md, dst: /usr/share/doc/weedd/daemon/docs/SIZING.md, type: symlink}
   - {src: internals/STORAGE.md, dst: /usr/share/doc/weedd/daemon/docs/STORAGE.md, type: symlink}
+  - {src: internals/SUITES.md, dst: /usr/share/doc/weedd/daemon/docs/SUITES.md, type: symlink}
   - {src: reference/TOOLS.md, dst: /usr/share/doc/weedd/daemon/docs/TOOLS.md, type: symlink}
   - {src: reference/METRICS.md, dst: /usr/share/doc/weedd/daemon/docs/TRACING.md, type: symlink}
   - {src: guide/TWO-HOSTS.md, dst: /usr/share/doc/weedd/daemon/docs/TWO-HOSTS.md, type: symlink}
