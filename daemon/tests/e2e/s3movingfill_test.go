@@ -166,7 +166,8 @@ func (m *messyMove) randomPolicy() string {
 		statements = append(statements, fmt.Sprintf(`{"Effect": %q, "Action": [%s], "Resource": ["@%s"]}`, effect, actions,
 			m.pick("*", bucket+"/*", bucket+"/"+folder+"/*", bucket+"/${aws:username}/*", "plain/"+folder)))
 	}
-	return policyWith(statements...)
+	// MinIO lets each writer set a legal hold, so without this the writers would lose a right.
+	return policyWith(append(statements, `{"Effect": "Allow", "Action": ["s3:PutObjectLegalHold"], "Resource": ["@*"]}`)...)
 }
 
 func (m *messyMove) addUser(name, policy string, builtIn ...string) {
