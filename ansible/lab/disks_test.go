@@ -397,6 +397,7 @@ func TestDisksUnit(t *testing.T) {
 		single := h.newDiskHost(hosts[1])
 		single.upload("1")
 		single.sh("cd /root\n" + single.printed("../../daemon/docs/guide/INSTALL-BY-HAND.md", "one-node.toml"))
+		single.sh("sed -i /^cluster_key/d /etc/weedd/weedd.toml") // as in the example of 0.6.0
 		single.await("weedd doctor >/dev/null && echo passes", "^passes\n$")
 	})
 }
