@@ -17,6 +17,8 @@ const (
 	// of any week, a shorter import falls into only one of the compared weeks, so chance cannot add a third.
 	warnDays  = 37
 	warnAfter = week
+	// With fewer than urgentDays left there is no time for that wait, if the store still grows.
+	urgentDays = 10
 )
 
 // CalmDays is how many days must be left to end the warning. It is far above warnDays, since each beginning and each
@@ -63,6 +65,8 @@ func (f Forecast) next(ps Points) Forecast {
 	case days >= warnDays:
 		f.lowFrom = time.Time{}
 		f.warns = f.warns && days < CalmDays
+	case days < urgentDays && f.LatelyPerDay > 0:
+		f.warns = true
 	case f.lowFrom.IsZero():
 		f.lowFrom = p.At
 	case p.At.Sub(f.lowFrom) >= warnAfter:

@@ -104,6 +104,14 @@ func TestGrowthIsWarnedOfOnceAboutAMonthAhead(t *testing.T) {
 	}
 }
 
+func TestTheWarningDoesNotWaitIfOnlyDaysAreLeft(t *testing.T) {
+	t.Parallel()
+	c := story{stored: []curve{daily(5), ramp(50, 50.1, 715)}}.run()
+	if len(c.changes) != 1 || c.changes[0] > 50.2 {
+		t.Errorf("full on day %.1f, and the warning changed on the days %.1f", c.full, c.changes)
+	}
+}
+
 func TestNoFalseAlarm(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]story{
