@@ -80,7 +80,8 @@ func (r report) headline(health string) string {
 	if len(listed) == 0 {
 		return health
 	}
-	first := shorten(listed[0].sentence(), maxHeadline)
+	first, _, _ := strings.Cut(listed[0].sentence(), "; ") // advice may follow
+	first = shorten(first, maxHeadline)
 	switch {
 	case strings.IndexFunc(health, unicode.IsDigit) == 0:
 		return health + ": " + first

@@ -193,6 +193,9 @@ func relay(conn net.Conn, secure *tls.Config, offersTLS bool) string {
 			if offersTLS {
 				reply = "250-relay\r\n250 STARTTLS"
 			}
+			if _, name, _ := strings.CutLast(heard.String(), "EHLO "); !strings.Contains(name, ".") {
+				reply = "504 need a fully qualified name"
+			}
 		case "STARTTLS":
 			fmt.Fprint(conn, "220 go\r\n")
 			return relayAfterHello(tls.Server(conn, secure))

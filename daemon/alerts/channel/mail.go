@@ -10,9 +10,11 @@ import (
 	netmail "net/mail"
 	"net/textproto"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	gomail "github.com/wneessen/go-mail"
 )
@@ -126,6 +128,9 @@ func (m mail) options(ctx context.Context, n Network) []gomail.Option {
 		gomail.WithDialContextFunc(dial), gomail.WithTLSConfig(trust), gomail.WithTLSPolicy(m.startTLS),
 		gomail.WithTimeout(Timeout), gomail.WithoutNoop(),
 	}
+	if name := m.greeting(); name != "" {
+		options = append(options, gomail.WithHELO(name))
+	}
 	if m.url.Scheme == "smtps" {
 		options = append(options, gomail.WithSSL())
 	}
@@ -135,6 +140,19 @@ func (m mail) options(ctx context.Context, n Network) []gomail.Option {
 			gomail.WithOpportunisticSMTPAuth(gomail.SMTPAuthPlain, gomail.SMTPAuthLogin))
 	}
 	return options
+}
+
+// greeting returns the sender's domain if this host's name has no dot, since strict relays refuse such a name.
+// It returns "" if the host's name will do.
+func (m mail) greeting() string {
+	if host, _ := os.Hostname(); strings.Contains(host, ".") {
+		return ""
+	}
+	_, domain, _ := strings.CutLast(strings.TrimSuffix(m.from, ">"), "@")
+	if strings.ContainsFunc(domain, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return ""
+	}
+	return domain
 }
 
 // badCredentials is the code by which a relay refuses a login.
