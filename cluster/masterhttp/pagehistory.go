@@ -63,8 +63,8 @@ func outlook(f history.Forecast, present history.Point) string {
 	case !f.IsKnown:
 		return "A forecast needs three weeks."
 	case f.LatelyPerDay > clearlyFaster*f.PerDay:
-		return "In the last week the store has grown by " + cluster.Bytes(int64(f.LatelyPerDay)) + " a day, which is more than usual. " +
-			"If that goes on, it " + describeRoom(f.DaysLeftAt(f.LatelyPerDay, present))
+		return "In the last week the store has grown by " + cluster.Bytes(int64(f.LatelyPerDay)) + " a day. " +
+			"That may be an import, so it raises no warning. If it goes on, the store " + describeRoom(f.DaysLeftAt(f.LatelyPerDay, present))
 	case f.PerDay == 0:
 		return "The store does not grow steadily."
 	}
