@@ -13,8 +13,8 @@ const (
 	comparedWeeks = 4
 	growingWeeks  = 3
 
-	// The warning begins when fewer than warnDays were left for all of warnAfter, so a month ahead. On some day
-	// of any week, a shorter import falls into only one of the compared weeks, so chance cannot add a third.
+	// The warning begins when fewer than warnDays were left for all of warnAfter, so a month ahead.
+	// A shorter wait lets an import of some days, together with an uneven prune, pass for steady growth.
 	warnDays  = 37
 	warnAfter = week
 	// With fewer than urgentDays left there is no time for that wait, if the store still grows.

@@ -174,7 +174,7 @@ func (r *settingsRestore) afterDeclaration(saved, declared metadata.Key) metadat
 	}
 	if isOpen := stored.Secret != ""; isOpen && stored.Secret != declared.Secret {
 		r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("The secret that the configuration declares for key %s no longer works. "+
-			"It had been replaced before the backup, whose secret works now. To end that, declare a new secret, and restart the masters.", saved.Name))
+			"The backup has a later secret, which works instead. To replace that one, declare a new secret, and restart the masters.", saved.Name))
 	}
 	return saved
 }
