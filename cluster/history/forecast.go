@@ -1,7 +1,9 @@
 package history
 
 import (
+	"cmp"
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -21,6 +23,13 @@ const (
 	urgentDays = 10
 )
 
+// SurgeDays is how long new growth must last before it can raise the warning. Until then, a job that has run away has
+// the same figures as an import.
+const SurgeDays = 7 + surgeLeadDays
+
+// surgeLeadDays is the part of a surge that lies before the last week.
+const surgeLeadDays = 2
+
 // CalmDays is how many days must be left to end the warning. It is far above warnDays, since each beginning and each
 // end sends the owner a message.
 const CalmDays = 60
@@ -30,15 +39,16 @@ const CalmDays = 60
 // It follows the stored bytes, since the usable space also changes with each disk that comes or goes.
 type Forecast struct {
 	IsKnown bool
-	PerDay  float64 // bytes by which the store grows; 0 if it does not
-	// LatelyPerDay is that of the last week alone. It may be an import, so it raises no warning.
+	PerDay  float64 // bytes by which the store usually grows; 0 if it does not
+	// LatelyPerDay is that of the last week alone. It may be an import, so it raises a warning only in a surge.
 	LatelyPerDay float64
 
-	last    Point     // the latest one that has counted
-	peak    int64     // the most bytes in the week up to it
-	swing   int64     // between the most and the fewest bytes in the week before
-	lowFrom time.Time // since when fewer than warnDays are left; zero if more are
-	warns   bool
+	last      Point     // the latest one that has counted
+	peak, low int64     // the most and the fewest bytes in the week up to it
+	swing     int64     // between the most and the fewest bytes in the week before
+	lowFrom   time.Time // since when fewer than warnDays are left; zero if more are
+	warns     bool      // of the usual growth
+	surges    bool
 }
 
 // Forecast goes through all points. So masters with the same points agree, whenever they have started.
@@ -56,10 +66,13 @@ func (f Forecast) next(ps Points) Forecast {
 	if p.Usable == Unknown || len(peaks) <= growingWeeks {
 		return f
 	}
+	isNewPeak, surgeGoesOn := p.Bytes > f.peak, f.WarnsOfSurge(p)
+	f.surges = surgeGoesOn || isNewPeak && isSurge(ps, peaks, lows)
 	f.IsKnown, f.last = true, p
 	f.PerDay = min(dailyRise(peaks), dailyRise(lows)) // either alone may rise by chance in the week beside an import
 	f.LatelyPerDay = max(peaks[0].risePerDay(peaks[1]), 0)
-	f.peak, f.swing = peaks[0].bytes, peaks[1].bytes-lows[1].bytes
+	f.peak, f.low = peaks[0].bytes, lows[0].bytes
+	f.swing = peaks[1].bytes - lows[1].bytes
 	days := f.DaysLeft(p)
 	switch {
 	case days >= warnDays:
@@ -73,6 +86,39 @@ func (f Forecast) next(ps Points) Forecast {
 		f.warns = true
 	}
 	return f
+}
+
+// isSurge reports whether growth has lasted for SurgeDays without slowing, and has taken more room in two weeks than
+// is left. peaks and lows are those of ps.
+func isSurge(ps Points, peaks, lows []level) bool {
+	last := ps[len(ps)-1]
+	before := slices.MaxFunc(peaks[2:], byBytes) // what a monthly prune frees again is no growth
+	if takenInTwoWeeks := peaks[0].bytes - before.bytes; takenInTwoWeeks <= last.Usable+leastSwing(peaks, lows) {
+		return false
+	}
+	pace := peaks[0].risePerDay(peaks[1])
+	takenBeforeLastWeek := float64(peaks[1].bytes - before.bytes)
+	hasLasted := takenBeforeLastWeek >= pace*surgeLeadDays
+
+	// Nightly backups make new peaks for some days after an import has ended, but at a lower pace.
+	earlier, _ := weeklyLevels(ps.upTo(last.At.Add(-surgeLeadDays * Day)))
+	hasJustSlowed := pace < 0.9*earlier[0].risePerDay(earlier[1])
+	isSlowerThanWeekBefore := pace < 0.7*peaks[1].risePerDay(peaks[2])
+	return hasLasted && !hasJustSlowed && !isSlowerThanWeekBefore
+}
+
+// leastSwing returns what backups add and prunes free in a calm week. A peak may be off by that much.
+func leastSwing(peaks, lows []level) int64 {
+	least := peaks[0].bytes - lows[0].bytes
+	for i := range peaks {
+		least = min(least, peaks[i].bytes-lows[i].bytes)
+	}
+	return least
+}
+
+// upTo returns the points that are not later than t.
+func (ps Points) upTo(t time.Time) Points {
+	return ps[:sort.Search(len(ps), func(i int) bool { return ps[i].At.After(t) })]
 }
 
 // Never is the most days that DaysLeft returns.
@@ -97,13 +143,29 @@ func (f Forecast) DaysLeftAt(perDay float64, present Point) int {
 
 // Warns reports whether a store with the present figures will be full soon. They can only end the warning, so that a
 // new disk or a deletion shows before the next point.
-func (f Forecast) Warns(present Point) bool { return f.warns && f.DaysLeft(present) < CalmDays }
+func (f Forecast) Warns(present Point) bool {
+	return f.warns && f.DaysLeft(present) < CalmDays || f.WarnsOfSurge(present)
+}
+
+// WarnsOfSurge reports whether the store will be full soon if it goes on growing by LatelyPerDay.
+func (f Forecast) WarnsOfSurge(present Point) bool {
+	if present.Usable == Unknown {
+		present = f.last
+	}
+	isDeletedAgain := present.Bytes <= f.low
+	return f.surges && !isDeletedAgain && f.DaysLeftAt(f.LatelyPerDay, present) < CalmDays
+}
+
+// HasSpedUp reports whether the store has grown clearly faster in the last week than it usually does.
+func (f Forecast) HasSpedUp() bool { return f.LatelyPerDay > 1.5*f.PerDay }
 
 // level is an amount of stored bytes at a time.
 type level struct {
 	bytes int64
 	at    time.Time
 }
+
+func byBytes(a, b level) int { return cmp.Compare(a.bytes, b.bytes) }
 
 func (l level) risePerDay(earlier level) float64 {
 	return float64(l.bytes-earlier.bytes) / (l.at.Sub(earlier.at).Hours() / 24)

@@ -112,13 +112,44 @@ func TestTheWarningDoesNotWaitIfOnlyDaysAreLeft(t *testing.T) {
 	}
 }
 
+// onWeekdays lets a curve stand still on two days of each week.
+func onWeekdays(c curve) curve {
+	return func(day float64) float64 { return c(5*math.Floor(day/7) + min(math.Mod(day, 7), 5)) }
+}
+
+// nightly lets a curve rise in one step each day.
+func nightly(c curve) curve { return func(day float64) float64 { return c(math.Floor(day)) } }
+
+func TestAJobThatHasRunAwayIsWarnedOfOnce(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		story
+		daysAhead float64
+	}{
+		"full after 12 days":  {story{stored: []curve{flat(400), ramp(60, 72, 600)}}, 2.5},
+		"full after 17 days":  {story{stored: []curve{flat(400), ramp(60, 77, 600)}}, 7.5},
+		"full after 30 days":  {story{stored: []curve{flat(400), ramp(60, 90, 600)}}, 13.5},
+		"in slow growth":      {story{stored: []curve{daily(2), ramp(60, 80, 840)}}, 9},
+		"each night":          {story{stored: []curve{flat(400), nightly(ramp(60, 80, 600))}}, 9},
+		"on weekdays":         {story{stored: []curve{flat(400), onWeekdays(ramp(45, 60, 600))}}, 8},
+		"with a weekly prune": {story{stored: []curve{flat(300), pruned(7, 100), ramp(60, 90, 900)}}, 7},
+		"a day off":           {story{stored: []curve{flat(400), ramp(60, 80, 600)}, isOff: between(64, 65)}, 9},
+		"a disk dies later":   {story{stored: []curve{flat(400), ramp(60, 80, 600)}, isDown: between(72, 76)}, 9},
+	} {
+		if c := tc.run(); len(c.changes) != 1 || c.full-c.changes[0] < tc.daysAhead {
+			t.Errorf("%s: full on day %.1f, and the warning changed on the days %.1f", name, c.full, c.changes)
+		}
+	}
+}
+
 func TestNoFalseAlarm(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]story{
 		"a store at rest":          {stored: []curve{flat(990)}},
 		"an import of an hour":     {stored: []curve{ramp(40, 40.04, 950)}},
 		"an import of five days":   {stored: []curve{ramp(40, 45, 950)}},
-		"an import of ten days":    {stored: []curve{ramp(40, 50, 950)}},
+		"an import of eight days":  {stored: []curve{ramp(40, 48, 950)}},
+		"two weeks, half the room": {stored: []curve{ramp(40, 54, 490)}},
 		"a first copy of 2 weeks":  {stored: []curve{ramp(0, 14, 950)}},
 		"an import in slow growth": {stored: []curve{daily(0.5), ramp(40, 45, 850)}},
 		"an import while off":      {stored: []curve{ramp(40, 60, 950)}, isOff: between(40, 60)},
@@ -147,9 +178,11 @@ func TestTheWarningEndsWithItsCause(t *testing.T) {
 		story
 		endsBy float64
 	}{
-		"a disk is added":  {story{stored: []curve{daily(10)}, disks: ramp(80, 80.01, 2000)}, 80.1},
-		"much is deleted":  {story{stored: []curve{ramp(0, 85, 850), ramp(80, 80.01, -600)}}, 80.1},
-		"the growth stops": {story{stored: []curve{ramp(0, 80, 800)}}, 80 + 14},
+		"a disk is added":                {story{stored: []curve{daily(10)}, disks: ramp(80, 80.01, 2000)}, 80.1},
+		"much is deleted":                {story{stored: []curve{ramp(0, 85, 850), ramp(80, 80.01, -600)}}, 80.1},
+		"the growth stops":               {story{stored: []curve{ramp(0, 80, 800)}}, 80 + 14},
+		"a job that ran away is stopped": {story{stored: []curve{flat(400), ramp(69, 80, 400)}}, 80 + 7},
+		"its data is deleted":            {story{stored: []curve{flat(400), ramp(69, 80, 400), ramp(80, 80.01, -400)}}, 80.1},
 	} {
 		if c := tc.run(); len(c.changes) != 2 || c.changes[1] < 80 || c.changes[1] > tc.endsBy {
 			t.Errorf("%s: the warning changed on the days %.1f", name, c.changes)
@@ -207,6 +240,10 @@ func TestSeededStores(t *testing.T) {
 		growing := story{stored: []curve{flat(100), backups(r, 20, 0.4+0.3*r.Float64())}, isOff: outages(r)}
 		if c := growing.run(); len(c.changes) != 1 || c.full-c.changes[0] < 14 || c.full-c.changes[0] > 45 {
 			t.Errorf("seed %d: a store that grows: %+v", seed, c)
+		}
+		runaway := story{stored: []curve{flat(100), backups(r, 20, 0), nightly(ramp(30+from/2, 60+from/2, 1200))}}
+		if c := runaway.run(); len(c.changes) != 1 || c.full-c.changes[0] < 5 {
+			t.Errorf("seed %d: a job that runs away: %+v", seed, c)
 		}
 	}
 }

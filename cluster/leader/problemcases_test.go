@@ -241,6 +241,19 @@ var nodeCases = []problemCase{
 		l.forecast = past.Forecast()
 		return l, func() { l.disks(200_000, "a") }
 	}},
+	{is: "full-soon", when: "in a surge", says: "as in the last week, by 1000 B a day; look in", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.disks(20_000, "a")
+		var past history.Points
+		for day := range int64(40) {
+			at, added := time.Now().AddDate(0, 0, int(day)-40), 1000*max(day-29, 0)
+			past = append(past, history.Point{At: at, Bytes: added - 10_000, Usable: 19_000 - added})
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.forecast = past.Forecast()
+		return l, func() { l.disks(200_000, "a") }
+	}},
 	{is: "uploads-refused", when: "with full disks", says: "free space", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.reports("a", func(r *volume.Report) {

@@ -183,10 +183,21 @@ func (t *term) fullSoonProblems(v *cluster.View) []cluster.ViewProblem {
 	if !forecast.Warns(present) {
 		return nil
 	}
+	if forecast.WarnsOfSurge(present) && forecast.HasSpedUp() {
+		return []cluster.ViewProblem{surgeProblem(forecast, present)}
+	}
 	p := warnProblem(fullSoon, "the store will be full in about %s: it grows by %s a day",
 		volume.Count(max(forecast.DaysLeft(present), 1), "day"), cluster.Bytes(int64(forecast.PerDay)))
 	p = withFirstStep(p, "make room for %d days: %s; or add a disk or a volume server", history.CalmDays, deleteAdvice)
 	return []cluster.ViewProblem{p}
+}
+
+func surgeProblem(forecast history.Forecast, present history.Point) cluster.ViewProblem {
+	days := max(forecast.DaysLeftAt(forecast.LatelyPerDay, present), 1)
+	p := warnProblem(fullSoon, "the store will be full in about %s if it goes on growing as in the last week, by %s a day",
+		volume.Count(days, "day"), cluster.Bytes(int64(forecast.LatelyPerDay)))
+	return withFirstStep(p, "look in weedd s3 bucket list for a bucket that is larger than it should be, stop its job, "+
+		"and delete what it has added; if you want this data, make sure that all of it will fit, or add a disk")
 }
 
 func isDrained(v *cluster.View, node volume.NodeID) bool {

@@ -58,17 +58,25 @@ func drawHistory(points history.Points, forecast history.Forecast, present histo
 }
 
 func outlook(f history.Forecast, present history.Point) string {
-	const clearlyFaster = 1.5
 	switch {
 	case !f.IsKnown:
 		return "A forecast needs three weeks."
-	case f.LatelyPerDay > clearlyFaster*f.PerDay:
-		return "In the last week the store has grown by " + cluster.Bytes(int64(f.LatelyPerDay)) + " a day. " +
-			"That may be an import, so it raises no warning. If it goes on, the store " + describeRoom(f.DaysLeftAt(f.LatelyPerDay, present))
+	case f.HasSpedUp():
+		return describeLastWeek(f, present)
 	case f.PerDay == 0:
 		return "The store does not grow steadily."
 	}
 	return "The store grows by " + cluster.Bytes(int64(f.PerDay)) + " a day, and " + describeRoom(f.DaysLeft(present))
+}
+
+func describeLastWeek(f history.Forecast, present history.Point) string {
+	text := fmt.Sprintf("In the last week the store has grown by %s a day. If that goes on, the store %s",
+		cluster.Bytes(int64(f.LatelyPerDay)), describeRoom(f.DaysLeftAt(f.LatelyPerDay, present)))
+	if f.Warns(present) {
+		return text
+	}
+	return text + fmt.Sprintf(" It may be an import, so weedd warns only once it has lasted for %d days, and room is short.",
+		history.SurgeDays)
 }
 
 func describeRoom(days int) string {

@@ -33,6 +33,9 @@ func TestThePageDrawsTheHistory(t *testing.T) {
 	for hour := range int64(10 * 24) {
 		faster[50*24+hour].Bytes += 9 * hour << 30 / 24
 	}
+	imported := growing(60 * 24)
+	imported[len(imported)-1].Usable = 1 << 40
+	imported[len(imported)-1].Bytes += 70 << 30
 	usablePath := regexp.MustCompile(`data-graph="usable"[^>]*><path class="first" d="([^"]*)"`)
 	for _, tc := range []struct {
 		points history.Points
@@ -43,7 +46,8 @@ func TestThePageDrawsTheHistory(t *testing.T) {
 		{growing(1), []string{"once an hour"}, 0},
 		{growing(24), []string{"The last 24 hours", "1 Jan 23:00 UTC", "needs three weeks", "<b>23 GiB</b>"}, 1},
 		{nearlyATebibyte, []string{">1 TiB<"}, 1},
-		{faster, []string{"In the last week the store has grown by 10.0 GiB a day", "full in about 2 days"}, 1},
+		{faster, []string{"In the last week the store has grown by 10.0 GiB a day", "full in about 2 days.<"}, 1},
+		{imported, []string{"has grown by 11.0 GiB a day", "only once it has lasted for 9 days"}, 1},
 		{withDeadDisk, []string{"The last 90 days", "31 Mar", "1.0 GiB a day, and will be full in about 23 days"}, 2},
 	} {
 		s := newSingle(t, func(o *masterhttp.Options) {
