@@ -175,7 +175,7 @@ func TestEachDeadDiskIsToldOnceAndSoIsTheirEnd(t *testing.T) {
 		if m := w.wantMessage(6*time.Minute, "Still listed:\nError: disk /d1"); !strings.HasPrefix(m.Body, "Error: disk /d2 is dead\n→ mount") {
 			t.Errorf("the news does not come first:\n%s", m.Body)
 		}
-		w.wantMessage(6*time.Minute, "No longer listed:\n- 1000 like")
+		w.wantMessage(6*time.Minute, "office: 1 problem no longer listed; now: 2 errors: disk", "No longer listed:\n- 1000 like")
 		w.list()
 		w.wantSilence(9 * time.Minute)
 		w.wantMessage(2*time.Minute, "weedd office: healthy", "- disk /d1 is dead", "- disk /d2 is dead")

@@ -74,8 +74,17 @@ func errorsFirst(troubles []*trouble) []*trouble {
 	return append(errors, warnings...)
 }
 
-// headline returns the health. If that only counts errors, or says "healthy", it adds the first problem's beginning.
+// headline returns the news for the subject. If problems have only ended, it must not read like a new alarm.
 func (r report) headline(health string) string {
+	state := r.describeHealth(health)
+	if len(r.begun) > 0 || len(r.ended) == 0 || state == "healthy" {
+		return state
+	}
+	return fmt.Sprintf("%s no longer listed; now: %s", volume.Count(len(r.ended), "problem"), state)
+}
+
+// describeHealth returns the health. If that only counts errors, or says "healthy", it adds the first problem's beginning.
+func (r report) describeHealth(health string) string {
 	listed := slices.Concat(r.begun, r.lasts)
 	if len(listed) == 0 {
 		return health
