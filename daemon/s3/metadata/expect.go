@@ -75,10 +75,17 @@ func (w *writer) expect(b *bucket, e Expectation) {
 	b.Expect = e
 }
 
+// counts reports whether an upload of key is one that e expects. A folder's marker is none. Slashes in front do not
+// matter: users copy the prefix from a program's path, and a bucket like MinIO drops them from its keys.
+func (e Expectation) counts(key string) bool {
+	isFolder := strings.HasSuffix(key, "/")
+	return e.Every != 0 && !isFolder && strings.HasPrefix(strings.TrimLeft(key, "/"), strings.TrimLeft(e.Prefix, "/"))
+}
+
 // noteUpload ends the wait of b, if the event is an upload that it expects. A rewind only brings old data back.
 func (w *writer) noteUpload(b *bucket, event Event, key string) {
 	isUpload := strings.HasPrefix(string(event), "ObjectCreated:") && !w.rewinds
-	if b.Expect.Every == 0 || !isUpload || !strings.HasPrefix(key, b.Expect.Prefix) {
+	if !isUpload || !b.Expect.counts(key) {
 		return
 	}
 	now := w.waitTime()

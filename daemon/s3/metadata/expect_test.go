@@ -48,8 +48,9 @@ func TestOnlyUploadsBelowThePrefixEndTheWait(t *testing.T) {
 		"the parts of an upload": {false, func(l *lab) metadata.Command {
 			return l.putPart(l.upload("in/new", metadata.Checksum{}, l.content(3)).Upload, 2, l.content(3))
 		}},
-		"a PUT elsewhere": {false, func(l *lab) metadata.Command { return l.put("locks/in/a", l.content(3)) }},
-		"a deletion":      {false, func(l *lab) metadata.Command { return l.delete("in/old") }},
+		"a PUT elsewhere":   {false, func(l *lab) metadata.Command { return l.put("locks/in/a", l.content(3)) }},
+		"a folder's marker": {false, func(l *lab) metadata.Command { return l.put("in/", l.content(3)) }},
+		"a deletion":        {false, func(l *lab) metadata.Command { return l.delete("in/old") }},
 		"new tags": {false, func(l *lab) metadata.Command {
 			tags := []metadata.Pair{{Name: "a", Value: "b"}}
 			return l.inPhotos(metadata.Command{UpdateObject: &metadata.UpdateObject{Key: "in/old", Tags: &tags}})
@@ -79,6 +80,15 @@ func TestOnlyUploadsBelowThePrefixEndTheWait(t *testing.T) {
 			}
 			equal(t, l.wait(), want)
 		})
+	}
+}
+
+func TestSlashesInFrontOfAPrefixOrKeyDoNotMatter(t *testing.T) {
+	for prefix, key := range map[string]string{"/in/": "in/a", "in/": "/in/a", "/in": "/in/a"} {
+		l := newLab(t)
+		l.must(expecting(metadata.Expectation{Every: time.Hour, Prefix: prefix}))
+		l.must(l.put(key, l.content(3)))
+		equal(t, l.wait(), l.uploadedNow("owner"))
 	}
 }
 
