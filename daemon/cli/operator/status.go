@@ -61,8 +61,8 @@ several are such warnings, but the status no longer says "healthy". With --whole
 trouble with a webhook, mirror or replica is only a warning too, even dropped events.
 
 --healthy is for monitors: the command then fails unless the first line says "healthy".
-"not known yet" fails only after five minutes. The URL /cluster/healthy gives the same
-verdict.
+The exit code is 1, or 2 without a leader. "not known yet" fails only after five minutes.
+The URL /cluster/healthy gives the same verdict.
 
 --wait also lasts while the status says "not known yet", as just after a start.
 
@@ -117,7 +117,7 @@ and what to do next. If no master answers, a host with the key disks shows those
 	f.StringVar(&opt.query.Collection, "collection", "", "list only the volumes of this collection")
 	f.BoolVar(&opt.query.Problems, "with-problems", false, "list only volumes that have a problem, or lack a copy or shard")
 	f.BoolVar(&opt.whole, "whole", false, "report an error if any node or copy is missing")
-	f.BoolVar(&opt.healthy, "healthy", false, `exit with 1 unless the status says "healthy"`)
+	f.BoolVar(&opt.healthy, "healthy", false, `fail unless the status says "healthy"`)
 	f.DurationVar(&opt.wait, "wait", 0, "wait up to this long for the cluster to become healthy")
 	f.DurationVar(&opt.timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	return cmd
