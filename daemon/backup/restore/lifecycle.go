@@ -47,6 +47,9 @@ func expiresObjects(r s3rules.LifecycleRule) bool {
 
 // finishLifecycles replaces the placeholders, unless a client has done so.
 func (r *settingsRestore) finishLifecycles(ctx context.Context) error {
+	if wroteNothing := r.report.Objects+r.report.Versions == 0; wroteNothing && len(r.unfinished) == 0 {
+		r.report.Expiring = nil // the rules and the objects are as they were
+	}
 	if r.opt.DryRun {
 		return nil
 	}

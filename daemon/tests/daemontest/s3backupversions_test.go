@@ -101,7 +101,10 @@ func TestVersionsLocksAndSettingsReturnIntoANewCluster(t *testing.T) {
 		}
 		h.restore(0, "")
 		h.wantState(want)
-		h.restore(0, "s3:// --overwrite", "restored 0 objects,", "already: 6 objects and 12 old versions")
+		said := h.restore(0, "s3:// --overwrite", "restored 0 objects,", "already: 6 objects and 12 old versions")
+		if strings.Contains(said, "--no-lifecycle") {
+			t.Errorf("a restore that has changed nothing warns of lifecycle rules: %s", said)
+		}
 		h.wantState(want)
 
 		// A key that is left out is missing from the policy, until it returns.
