@@ -71,13 +71,18 @@ type Bucket struct {
 	surplus     string // the EarlierCount of later runs
 }
 
-// newBucket decides the state by what weedd has under the name, which may be nil.
+// newBucket returns a bucket of the import in its first state. stored is the bucket that weedd has under that name, or
+// nil. source is the address of the source.
 func newBucket(name string, created time.Time, stored *metadata.Bucket, source string) *Bucket {
 	b := &Bucket{Name: name, State: New, created: created}
-	switch err := metadata.CheckBucketName(name); {
-	case err != nil:
+	if err := metadata.CheckBucketName(name); err != nil {
 		b.leaveAlone(reason(err))
-	case stored == nil:
+		return b
+	}
+	if stored == nil {
+		return b
+	}
+	switch {
 	case stored.Import.Source == "":
 		b.isForeign = true
 		b.leaveAlone("weedd has a bucket of this name, and an import writes only to those that it has created; " +
@@ -91,6 +96,7 @@ func newBucket(name string, created time.Time, stored *metadata.Bucket, source s
 	return b
 }
 
+// takeStateOf fills b from the bucket that an earlier run has created in weedd.
 func (b *Bucket) takeStateOf(stored *metadata.Bucket) {
 	b.Finished, b.IsLocked = stored.Import.Finished, stored.Lock != nil
 	b.takeUsage(stored.Usage)
@@ -111,15 +117,17 @@ func versionsAndMarkers(u metadata.Usage) int64 { return u.Objects + u.OldVersio
 
 func (b *Bucket) leaveAlone(why string) { b.State, b.Error = LeftAlone, why }
 
-// record takes the result of a pass. isWhole says that it has reached the end.
+// record notes the result of a pass in the bucket. isWhole says that the pass has reached its end.
 func (b *Bucket) record(r Result, round Round, isWhole bool) {
 	b.recordCounts(r.Counts, round, isWhole)
 	b.recordFindings(r.Findings, round, isWhole)
 	if !isWhole {
 		return
 	}
-	b.isCopied = b.isCopied || !round.onlyCounts()
-	b.lastPass = r.LastPass + listingsOfFinish*r.Listing
+	if !round.onlyCounts() {
+		b.isCopied = true
+	}
+	b.lastPass = r.LastPass + listingsOfFinish*r.Listing // about how long --finish will take for this bucket
 	b.isMeasured = round != Survey
 	if round.isThorough() {
 		b.Locks, b.hasLocks = r.Locks, true
@@ -130,8 +138,10 @@ func (b *Bucket) record(r Result, round Round, isWhole bool) {
 // and another after the operator's answer. Both only list, and so do its checks.
 const listingsOfFinish = 4
 
+// recordCounts updates the bucket's counts after a pass. The counts of changes are sums over all passes. The others are
+// those of the latest whole pass.
 func (b *Bucket) recordCounts(counts Counts, round Round, isWhole bool) {
-	if round != Survey {
+	if round != Survey { // the pass that follows a survey counts the same changes again
 		b.done.add(counts)
 	}
 	if isWhole {
@@ -142,30 +152,38 @@ func (b *Bucket) recordCounts(counts Counts, round Round, isWhole bool) {
 	b.Updated = b.done.Updated
 }
 
+// recordFindings adds the findings of a pass to the bucket's. A whole pass replaces the earlier findings of the kinds
+// that it has looked for again.
 func (b *Bucket) recordFindings(found []Findings, round Round, isWhole bool) {
 	if isWhole {
-		b.Findings = slices.DeleteFunc(b.Findings, func(f Findings) bool { return isFoundAgain(f.Kind, round) })
+		isOutdated := func(f Findings) bool { return isFoundAgain(f.Kind, round) }
+		b.Findings = slices.DeleteFunc(b.Findings, isOutdated)
 	}
-	if round == Survey { // the pass that copies follows
-		found = slices.DeleteFunc(found, func(f Findings) bool { return f.Kind.isOfCopying() })
+	if round == Survey { // the pass that copies follows, and would count such findings a second time
+		arisesFromCopying := func(f Findings) bool { return f.Kind.isOfCopying() }
+		found = slices.DeleteFunc(found, arisesFromCopying)
 	}
 	b.Findings = withFindings(b.Findings, found)
 }
 
-// withFindings returns the earlier findings of a bucket with those of a pass.
+// withFindings merges the findings of a pass into a copy of the earlier ones. If both have a kind, the earlier findings
+// stay as they are. Only those that arise from copying are added up, since each pass copies other versions.
 func withFindings(earlier, found []Findings) []Findings {
 	all := slices.Clone(earlier)
 	for _, f := range found {
-		switch i := slices.IndexFunc(all, func(old Findings) bool { return old.Kind == f.Kind }); {
-		case i < 0:
+		i := slices.IndexFunc(all, func(old Findings) bool { return old.Kind == f.Kind })
+		if i < 0 {
 			all = append(all, f)
-		case f.Kind.isOfCopying(): // each pass finds other versions
-			examples := slices.Concat(all[i].Examples, f.Examples)
-			all[i] = Findings{f.Kind, all[i].Count + f.Count, examples[:min(len(examples), maxExamples)]}
+		} else if f.Kind.isOfCopying() {
+			all[i].Count += f.Count
+			all[i].Examples = firstFew(slices.Concat(all[i].Examples, f.Examples), maxExamples)
 		}
 	}
 	return all
 }
+
+// firstFew returns the first n items, or all if there are fewer.
+func firstFew[T any](items []T, n int) []T { return items[:min(n, len(items))] }
 
 // Count returns the number of its findings of a kind.
 func (b *Bucket) Count(kind Kind) int64 {
@@ -175,12 +193,15 @@ func (b *Bucket) Count(kind Kind) int64 {
 	return 0
 }
 
-// isFoundAgain reports whether a whole pass of a round repeats each finding of a kind that still holds. Then the
-// earlier findings of that kind can be dropped.
+// isFoundAgain reports whether a whole pass of this round finds all versions of a kind anew, so that the earlier
+// findings of that kind can be dropped.
 func isFoundAgain(kind Kind, round Round) bool {
+	if kind.isOfCopying() { // no pass copies those versions again
+		return false
+	}
 	switch kind {
-	case OtherClass, Decrypted, OpaqueETag, EncodedMetadata:
+	case OtherClass, Decrypted, OpaqueETag, EncodedMetadata: // these show in the details of a version
 		return round.isThorough()
 	}
-	return !kind.isOfCopying()
+	return true
 }

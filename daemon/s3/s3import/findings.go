@@ -73,7 +73,10 @@ func (k Kind) counts(n int64) Counts {
 }
 
 // IsProblem reports whether versions of the kind are left out, or need another pass.
-func (k Kind) IsProblem() bool { return k.counts(1) != Counts{} }
+func (k Kind) IsProblem() bool {
+	c := k.counts(1)
+	return c.Left > 0 || c.Unsettled > 0
+}
 
 const refusesSSE = "Uploads that ask for SSE-S3 get 501 until encryption is on."
 
@@ -230,24 +233,29 @@ func (t *tally) count(more Counts) {
 
 func (t *tally) note(kind Kind, o *metadata.Object, detail string) { t.noteMany(kind, 1, o, detail) }
 
-// noteMany notes n versions, with o as their only example.
+// noteMany notes n versions of one kind, with o as their only example.
 func (t *tally) noteMany(kind Kind, n int64, o *metadata.Object, detail string) {
 	t.count(kind.counts(n))
-	f := Finding{Kind: kind, Key: o.Key, Version: o.SourceID, Detail: detail}
+	example := Finding{Kind: kind, Key: o.Key, Version: o.SourceID, Detail: detail}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	byKind := func(f Findings, k Kind) int { return cmp.Compare(f.Kind, k) }
-	i, found := slices.BinarySearchFunc(t.result.Findings, kind, byKind)
-	if !found {
-		t.result.Findings = slices.Insert(t.result.Findings, i, Findings{Kind: kind})
-	}
-	same := &t.result.Findings[i]
-	same.Count += n
-	if len(same.Examples) < maxExamples {
-		same.Examples = append(same.Examples, f)
-	}
+	t.result.addFindings(n, example)
 	if t.tell != nil {
-		t.tell(f)
+		t.tell(example)
+	}
+}
+
+// addFindings counts n findings of the example's kind. It keeps r.Findings sorted by kind.
+func (r *Result) addFindings(n int64, example Finding) {
+	byKind := func(f Findings, k Kind) int { return cmp.Compare(f.Kind, k) }
+	i, found := slices.BinarySearchFunc(r.Findings, example.Kind, byKind)
+	if !found {
+		r.Findings = slices.Insert(r.Findings, i, Findings{Kind: example.Kind})
+	}
+	ofKind := &r.Findings[i]
+	ofKind.Count += n
+	if len(ofKind.Examples) < maxExamples {
+		ofKind.Examples = append(ofKind.Examples, example)
 	}
 }
 

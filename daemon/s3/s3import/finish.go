@@ -18,7 +18,8 @@ const quietTime = 5 * time.Second
 // Changes returns how many versions the passes have changed, or would.
 func (c Counts) Changes() int64 { return c.Copied + c.Removed + c.Updated }
 
-// Settle makes the last pass, after one that has copied all. It fails if the last pass still finds something to copy.
+// Settle waits for quietTime, and makes the thorough last pass. It fails if that pass still finds something to change.
+// An earlier pass must have copied everything.
 func (m *Import) Settle(ctx context.Context) error {
 	if !pace.Sleep(ctx, quietTime) {
 		return ctx.Err()
@@ -27,8 +28,12 @@ func (m *Import) Settle(ctx context.Context) error {
 		return err
 	}
 	sum, err := m.Run(ctx, lastRound)
+	if err != nil {
+		return err
+	}
+	// Only a thorough pass sees changed tags and locks, so such changes may be old. A second pass tells.
 	hasOnlyUpdated := sum.Updated > 0 && sum.Changes() == sum.Updated
-	if err == nil && hasOnlyUpdated { // only a thorough pass sees changed tags and locks, so these may be old changes
+	if hasOnlyUpdated {
 		sum, err = m.Run(ctx, lastRound)
 	}
 	return m.checkQuiet(sum, err)
@@ -39,7 +44,8 @@ func (m *Import) Recheck(ctx context.Context) error {
 	return m.checkQuiet(m.Run(ctx, Copy))
 }
 
-// checkQuiet judges all buckets together, because an application that still runs may write to any.
+// checkQuiet takes the result of Run, and fails unless that run has found nothing left to do in any bucket. It judges
+// all buckets together, because an application that still runs may write to any.
 func (m *Import) checkQuiet(sum Counts, err error) error {
 	switch {
 	case err != nil:
@@ -90,12 +96,13 @@ func (m *Import) previewFinish(ctx context.Context, b *Bucket) error {
 	return m.countExpiring(ctx, b)
 }
 
+// countExpiring sets b.Expiring to what the bucket's lifecycle rules would delete now.
 func (m *Import) countExpiring(ctx context.Context, b *Bucket) error {
 	b.Expiring = lifecycle.Totals{}
 	scan := metadata.Scan{At: time.Now().UTC()}
 	for {
 		var step lifecycle.Preview
-		var next *metadata.ScanCursor
+		var next *metadata.ScanCursor // nil after the last step, and after an error
 		err := Repeat(ctx, func() (err error) {
 			step, next, err = lifecycle.PreviewStep(ctx, m.Store, metadata.BucketRef{Name: b.Name}, scan)
 			return err
@@ -110,33 +117,39 @@ func (m *Import) countExpiring(ctx context.Context, b *Bucket) error {
 	}
 }
 
-// Finish opens the buckets that Preview has seen to clients, for good.
+// Finish ends the import of the pending buckets for good, which opens them to clients. Preview must have run before.
 func (m *Import) Finish(ctx context.Context) error {
-	return m.each(ctx, func(b *Bucket) error {
-		err := Repeat(ctx, func() error { return b.stored.Finish(ctx) })
-		if err == nil {
-			b.State, b.Finished = Finished, time.Now().UTC().Truncate(time.Second)
-		}
+	return m.each(ctx, func(b *Bucket) error { return b.finish(ctx) })
+}
+
+func (b *Bucket) finish(ctx context.Context) error {
+	if err := Repeat(ctx, func() error { return b.stored.Finish(ctx) }); err != nil {
 		return err
-	})
+	}
+	b.State, b.Finished = Finished, time.Now().UTC().Truncate(time.Second)
+	return nil
 }
 
 // Abort deletes the pending buckets. Its progress counts their versions as removed.
 func (m *Import) Abort(ctx context.Context) error {
-	return m.each(ctx, func(b *Bucket) error {
-		if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil {
-			return err
-		}
-		progress := func(left metadata.Usage) {
-			removed := b.Versions + b.Markers - versionsAndMarkers(left)
-			m.Progress.add(Counts{Removed: removed - b.Removed})
-			b.Removed = removed
-		}
-		err := Repeat(ctx, func() error { return b.stored.Abort(ctx, progress) })
-		if err == nil {
-			progress(metadata.Usage{})
-			b.State = Aborted
-		}
+	return m.each(ctx, func(b *Bucket) error { return m.abortBucket(ctx, b) })
+}
+
+// abortBucket deletes weedd's copy of one bucket, and counts its versions as removed while they go.
+func (m *Import) abortBucket(ctx context.Context, b *Bucket) error {
+	if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil {
 		return err
-	})
+	}
+	countRemoved := func(left metadata.Usage) {
+		removedSoFar := b.Versions + b.Markers - versionsAndMarkers(left)
+		m.Progress.add(Counts{Removed: removedSoFar - b.Removed})
+		b.Removed = removedSoFar
+	}
+	if err := Repeat(ctx, func() error { return b.stored.Abort(ctx, countRemoved) }); err != nil {
+		return err
+	}
+	nothingLeft := metadata.Usage{}
+	countRemoved(nothingLeft)
+	b.State = Aborted
+	return nil
 }

@@ -46,8 +46,8 @@ type Import struct {
 	keepsNoRecord bool // a master is too old for that
 }
 
-// Select adds the buckets that Buckets lacks: those that are named, or else all of the source, and all whose import has
-// begun.
+// Select adds the buckets of this run to m.Buckets. These are the buckets in m.Names. Without names, they are all
+// buckets of the source, and all unfinished ones that weedd has from that source.
 func (m *Import) Select(ctx context.Context) error {
 	created, err := m.listSource(ctx)
 	if err != nil {
@@ -64,7 +64,7 @@ func (m *Import) Select(ctx context.Context) error {
 // IsMinIO reports whether Select has found the source to be a MinIO.
 func (m *Import) IsMinIO() bool { return m.isMinIO }
 
-// SelectBegun is Select without the source.
+// SelectBegun is like Select, but does not ask the source. A named bucket that weedd lacks is left alone.
 func (m *Import) SelectBegun(ctx context.Context) error {
 	err := m.add(ctx, nil)
 	for _, b := range m.Buckets {
@@ -93,7 +93,8 @@ func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 		} `xml:"Buckets>Bucket"`
 	}
 	switch err := server.Get(ctx, "", nil, &list); {
-	case s3client.HasCode(err, "AccessDenied") && len(m.Names) > 0: // the named buckets need no list
+	case s3client.HasCode(err, "AccessDenied") && !m.isForAllBuckets():
+		// The named buckets need no list, so go on with an empty one.
 	case s3client.HasCode(err, "AccessDenied"):
 		return nil, fmt.Errorf("the credentials are wrong, or may not list the buckets of the source; "+
 			"if so, name the buckets after the URL (%w)", err)
@@ -108,7 +109,8 @@ func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 	return created, nil
 }
 
-// add enters the chosen buckets that Buckets lacks, and sets isImported. created has the source's buckets, or is nil.
+// add inserts the chosen buckets that m.Buckets lacks, and notes which of weedd's buckets are from this source.
+// created says when each bucket of the source was created. It is nil if the source was not asked.
 func (m *Import) add(ctx context.Context, created map[string]time.Time) error {
 	stored, err := m.listStore(ctx)
 	if err != nil {
@@ -129,7 +131,8 @@ func (m *Import) add(ctx context.Context, created map[string]time.Time) error {
 	return nil
 }
 
-// chosenNames may return a name twice.
+// chosenNames returns the buckets that the operator has named. Without such names it returns the source's buckets, and
+// the unfinished ones that weedd has from that source. A bucket that is both appears twice.
 func (m *Import) chosenNames(atSource map[string]time.Time, stored map[string]*metadata.Bucket) (names []string) {
 	if len(m.Names) > 0 {
 		return m.Names
@@ -145,19 +148,23 @@ func (m *Import) chosenNames(atSource map[string]time.Time, stored map[string]*m
 	return names
 }
 
+// listStore returns all of weedd's buckets, by name.
 func (m *Import) listStore(ctx context.Context) (map[string]*metadata.Bucket, error) {
 	stored := map[string]*metadata.Bucket{}
-	for page, more := (metadata.Page{Limit: metadata.MaxPage}), true; more; {
+	page := metadata.Page{Limit: metadata.MaxPage}
+	for {
 		answer, err := m.Store.Ask(ctx, metadata.Query{ListBuckets: &page})
 		if err != nil {
 			return nil, err
 		}
 		for _, b := range answer.Buckets {
-			stored[b.Name], page.After = &b, b.Name
+			stored[b.Name] = &b
+			page.After = b.Name
 		}
-		more = answer.More
+		if !answer.More {
+			return stored, nil
+		}
 	}
-	return stored, nil
 }
 
 // Pending returns the buckets that the import may still change.
@@ -166,8 +173,8 @@ func (m *Import) Pending() []*Bucket {
 	return slices.DeleteFunc(slices.Clone(m.Buckets), isPast)
 }
 
-// each does something for each pending bucket, and notes in it whether that has failed. It stops at an error that
-// concerns all buckets.
+// each calls do for each pending bucket. The failure of one bucket is noted in that bucket, and the others go on.
+// Only an interruption, or the lack of a master, ends the loop with an error.
 func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 	for _, b := range m.Pending() {
 		err := do(b)
@@ -175,6 +182,7 @@ func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 		b.isLost = b.State == Importing && volume.IsAny(err, errNoBucket, errCreatedAnew, errMayBeAnew)
 		switch {
 		case err == nil:
+			continue
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(err, admin.ErrNoMaster):
@@ -194,6 +202,7 @@ func isOvertaken(err error) bool {
 	return code == s3error.BucketAlreadyExists || code == s3error.NoSuchImport || code == s3error.NoSuchBucket
 }
 
+// explainFailure returns the text for a bucket that has failed. If the source has lost it, that includes the ways out.
 func (m *Import) explainFailure(b *Bucket, err error) string {
 	switch {
 	case errors.Is(err, errCreatedAnew):
@@ -217,7 +226,8 @@ func (m *Import) commandFor(b *Bucket, flags ...string) string {
 	return m.CommandLine(append([]string{"s3", "import", m.Server.Endpoint, b.Name}, flags...)...)
 }
 
-// explainRegion says where a region comes from that the source has refused.
+// explainRegion adds advice to an error by which the source refuses the region: where that region was set, and which
+// one to use. Any other error is returned as it is.
 func (m *Import) explainRegion(err error) error {
 	refusal, region := refusalOf(err), m.Server.Signer.Region
 	isAboutRegion := refusal.Code == "AuthorizationHeaderMalformed" || refusal.Code == "InvalidRegion"
@@ -253,6 +263,7 @@ func (m *Import) Run(ctx context.Context, round Round) (sum Counts, _ error) {
 	return sum, err
 }
 
+// pass brings the settings of one bucket, and then makes one pass over its versions.
 func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, error) {
 	source, err := m.openSource(ctx, b)
 	if err != nil {
@@ -312,6 +323,7 @@ func (m *Import) newPass(ctx context.Context, b *Bucket, source *Source, s *sett
 	}
 }
 
+// runCounting makes a pass that only counts. After a whole one, it records how many versions are left to copy.
 func (m *Import) runCounting(ctx context.Context, b *Bucket, p Pass, round Round) (Counts, error) {
 	result, err := p.Run(ctx)
 	b.record(result, round, err == nil)
@@ -345,16 +357,14 @@ func (m *Import) tellerOf(b *Bucket) func(Finding) {
 	return func(f Finding) { m.Found(b.Name, f) }
 }
 
-// prepare opens weedd's bucket. Unless the round only counts, it creates that, and gives it the settings.
-func (m *Import) prepare(ctx context.Context, b *Bucket, source *Source, s *settings, round Round) (err error) {
-	switch {
-	case b.State == Importing:
-		err = m.open(ctx, b)
-	case !round.onlyCounts():
-		b.stored, err = s.begin(ctx, m.Store, m.Server.Endpoint, b.created)
-	}
-	if err != nil || b.stored == nil {
+// prepare makes weedd's bucket ready for a pass: it opens or creates the bucket, checks that the source still has the
+// one that was copied, and applies the settings. A round that only counts creates and applies nothing.
+func (m *Import) prepare(ctx context.Context, b *Bucket, source *Source, s *settings, round Round) error {
+	if err := m.openOrCreate(ctx, b, s, round); err != nil {
 		return err
+	}
+	if b.stored == nil { // the bucket is new, and the round only counts
+		return nil
 	}
 	b.State = Importing
 	if err := b.checkSame(ctx, source); err != nil {
@@ -372,13 +382,27 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, source *Source, s *sett
 	return m.configure(ctx, b, s)
 }
 
-// configure gives weedd's bucket the settings, unless it has them.
+// openOrCreate sets b.stored to weedd's bucket. It creates a new bucket, unless the round only counts.
+func (m *Import) openOrCreate(ctx context.Context, b *Bucket, s *settings, round Round) (err error) {
+	if b.State == Importing {
+		return m.open(ctx, b)
+	}
+	if round.onlyCounts() {
+		return nil
+	}
+	b.stored, err = s.begin(ctx, m.Store, m.Server.Endpoint, b.created)
+	return err
+}
+
+// configure gives weedd's bucket the source's settings, unless it has them already.
 func (m *Import) configure(ctx context.Context, b *Bucket, s *settings) error {
 	change, differs := s.updateOf(&b.stored.Bucket)
-	// weedd stores a policy that names missing keys in another spelling. It would differ, and be put again, in each
-	// pass.
-	isApplied := b.applied != nil && b.applied.HasSettingsOf(&s.Bucket)
-	if !differs || isApplied {
+	if !differs {
+		return nil
+	}
+	// weedd respells a policy that names missing keys, so such a policy differs even after it was applied.
+	wasAppliedByThisRun := b.applied != nil && b.applied.HasSettingsOf(&s.Bucket)
+	if wasAppliedByThisRun {
 		return nil
 	}
 	if err := b.stored.Configure(ctx, change); err != nil {
@@ -388,7 +412,7 @@ func (m *Import) configure(ctx context.Context, b *Bucket, s *settings) error {
 	return m.open(ctx, b)
 }
 
-// open reads weedd's bucket anew. It refuses any other than the one of this import.
+// open reads weedd's bucket anew into b.stored. It fails unless that bucket is still being imported from this source.
 func (m *Import) open(ctx context.Context, b *Bucket) error {
 	stored, err := m.Store.OpenBucket(ctx, b.Name)
 	if err != nil {

@@ -30,15 +30,15 @@ type record struct {
 	sizes
 }
 
-// encode leaves out examples until the record fits.
+// encode returns the record as JSON. While that is too long to be stored, it halves the number of examples.
 func (r record) encode() string {
-	r.Findings, r.Problems = slices.Clone(r.Findings), slices.Clone(r.Problems)
+	r.Findings, r.Problems = slices.Clone(r.Findings), slices.Clone(r.Problems) // the caller keeps all examples
 	for keep := maxExamples; ; keep /= 2 {
 		for i, f := range r.Findings {
-			r.Findings[i].Examples = f.Examples[:min(keep, len(f.Examples))]
+			r.Findings[i].Examples = firstFew(f.Examples, keep)
 		}
 		for i, c := range r.Problems {
-			r.Problems[i].Examples = c.Examples[:min(keep, len(c.Examples))]
+			r.Problems[i].Examples = firstFew(c.Examples, keep)
 		}
 		text, _ := json.Marshal(r) // it has only strings and numbers
 		if len(text) <= metadata.MaxImportRecord || keep == 0 {
@@ -59,28 +59,32 @@ func (m *Import) readRecord(ctx context.Context, b *Bucket) (r record, text stri
 	return r, text, err
 }
 
-// changeRecord changes the stored record, unless a master is too old for one. It reads that anew, because --compare and
-// --follow may run side by side.
+// changeRecord reads the bucket's record, applies change, and stores the result. It reads the record anew each time,
+// because --compare and --follow may run side by side.
 func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*record)) error {
-	r, stored, err := m.readRecord(ctx, b)
+	r, oldText, err := m.readRecord(ctx, b)
 	if err != nil {
 		return err
 	}
 	change(&r)
-	if len(m.Names) == 0 {
+	if m.isForAllBuckets() {
 		r.Lacking = m.listLacking()
 	}
-	text := r.encode()
-	if text != stored {
-		err = Repeat(ctx, func() error { return b.stored.SaveRecord(ctx, text) })
+	newText := r.encode()
+	if newText != oldText {
+		err = Repeat(ctx, func() error { return b.stored.SaveRecord(ctx, newText) })
 	}
-	m.keepsNoRecord = errors.Is(err, admincall.ErrOlderMaster)
-	if err != nil && !m.keepsNoRecord {
+	isMasterTooOld := errors.Is(err, admincall.ErrOlderMaster) // then the import goes on without a record
+	m.keepsNoRecord = isMasterTooOld
+	if err != nil && !isMasterTooOld {
 		return err
 	}
-	b.saved, b.isWhole, b.problems = text, r.IsWhole, r.Problems
+	b.saved, b.isWhole, b.problems = newText, r.IsWhole, r.Problems
 	return nil
 }
+
+// isForAllBuckets reports whether the operator has named no bucket.
+func (m *Import) isForAllBuckets() bool { return len(m.Names) == 0 }
 
 // save records how far a pass has come.
 func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWhole bool) error {
@@ -90,18 +94,21 @@ func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWho
 	})
 }
 
-// saveCount records how many versions a pass would copy, in case none follows. It begins no record.
+// saveCount records how many versions are left to copy, in case no pass follows that copies them. It does nothing for a
+// bucket that has no record yet.
 func (m *Import) saveCount(ctx context.Context, b *Bucket, toCopy int64) error {
 	if b.State != Importing {
 		return nil
 	}
-	if _, stored, err := m.readRecord(ctx, b); stored == "" {
+	_, text, err := m.readRecord(ctx, b)
+	if text == "" { // there is no record, or it could not be fetched
 		return err
 	}
 	return m.changeRecord(ctx, b, func(r *record) { r.Behind = toCopy })
 }
 
-// listLacking returns buckets whose import has not begun. Of many it returns the last ones, which are copied last.
+// listLacking names the buckets whose import has not begun, but at most maxExamples. It prefers the last names, since
+// those buckets are copied last.
 func (m *Import) listLacking() (names []string) {
 	for _, b := range m.Buckets {
 		if b.State == New || b.State == LeftAlone {
@@ -111,13 +118,20 @@ func (m *Import) listLacking() (names []string) {
 	return names[max(0, len(names)-maxExamples):]
 }
 
-// saveProblems records the problems among the checks, for a later finish without the source.
+// saveProblems records those checks of the bucket that have found a problem, for a later finish without the source.
+// They replace the bucket's earlier problems. The problems that concern all buckets stay.
 func (m *Import) saveProblems(ctx context.Context, b *Bucket, checks []Check) error {
-	isNotItsProblem := func(c Check) bool { return c.Bucket != b.Name || !c.IsProblem() }
-	problems := slices.DeleteFunc(slices.Clone(checks), isNotItsProblem)
+	var problems []Check
+	for _, c := range checks {
+		if c.Bucket == b.Name && c.IsProblem() {
+			problems = append(problems, c)
+		}
+	}
+	isOfOneBucket := func(c Check) bool { return c.Bucket != "" }
 	return m.changeRecord(ctx, b, func(r *record) {
-		shared := slices.DeleteFunc(r.Problems, func(c Check) bool { return c.Bucket != "" })
-		r.Problems, r.Surplus = append(problems, shared...), cmp.Or(b.surplus, r.Surplus)
+		shared := slices.DeleteFunc(r.Problems, isOfOneBucket)
+		r.Problems = append(problems, shared...)
+		r.Surplus = cmp.Or(b.surplus, r.Surplus)
 	})
 }
 
@@ -129,24 +143,26 @@ func (m *Import) SaveShared(ctx context.Context, check Check) error {
 	return m.changeRecords(ctx, func(r *record) { r.replaceShared(check) })
 }
 
-// AddShared adds differences that concern all buckets, such as a user's lost rights, to the record of each. They were
-// found without running their check, so the earlier findings of that check stay.
+// AddShared records differences that concern all buckets, such as a user's lost rights. The differences were found
+// without running their check, so they add to the earlier findings of that check, and replace none.
 func (m *Import) AddShared(ctx context.Context, known Check) error {
 	if known.Differences == 0 {
 		return nil
 	}
-	return m.changeRecords(ctx, func(r *record) {
-		isSameCheck := func(old Check) bool { return old.Name == known.Name && old.Partial == known.Partial }
-		i := slices.IndexFunc(r.Problems, isSameCheck)
-		if i < 0 {
-			r.Problems = append(r.Problems, known)
-		} else {
-			r.Problems[i].absorb(known)
-		}
-	})
+	return m.changeRecords(ctx, func(r *record) { r.addShared(known) })
 }
 
-// changeRecords changes those that the pending buckets have.
+// addShared merges the differences of a check into the recorded result of the same check, or records it as a new one.
+func (r *record) addShared(known Check) {
+	isSameCheck := func(old Check) bool { return old.Name == known.Name && old.Partial == known.Partial }
+	if i := slices.IndexFunc(r.Problems, isSameCheck); i >= 0 {
+		r.Problems[i].absorb(known)
+	} else {
+		r.Problems = append(r.Problems, known)
+	}
+}
+
+// changeRecords applies a change to the record of each pending bucket that is opened and has a record.
 func (m *Import) changeRecords(ctx context.Context, change func(*record)) error {
 	for _, b := range m.Pending() {
 		if b.saved == "" || b.stored == nil {
@@ -159,18 +175,22 @@ func (m *Import) changeRecords(ctx context.Context, change func(*record)) error 
 	return nil
 }
 
-// replaceShared puts a check that concerns all buckets in the place of its earlier results. A partial check cannot
-// refute a full one, so it replaces only partial ones.
+// replaceShared drops the earlier results of a check that concerns all buckets, and records the new one if it differs.
 func (r *record) replaceShared(check Check) {
-	isReplaced := func(old Check) bool { return old.Name == check.Name && (old.Partial || !check.Partial) }
-	r.Problems = slices.DeleteFunc(r.Problems, isReplaced)
+	r.Problems = slices.DeleteFunc(r.Problems, func(old Check) bool { return supersedes(check, old) })
 	if check.Outcome == Differs {
 		r.Problems = append(r.Problems, check)
 	}
 }
 
-// WithShared adds what SaveShared has recorded for the buckets in a state. That replaces a check which has found
-// nothing.
+// supersedes reports whether a check replaces an old result. A full check replaces each result of its name. A partial
+// check replaces only partial results, since it cannot refute a full one.
+func supersedes(check, old Check) bool {
+	return old.Name == check.Name && (old.Partial || !check.Partial)
+}
+
+// WithShared returns the checks, together with the problems that SaveShared has recorded in earlier runs. It takes
+// those from the records of the buckets in the given state.
 func (m *Import) WithShared(checks []Check, state State) []Check {
 	for _, b := range m.Buckets {
 		if b.State != state {
@@ -185,16 +205,18 @@ func (m *Import) WithShared(checks []Check, state State) []Check {
 	return checks
 }
 
-// withEarlier adds a problem that an earlier run has recorded to the checks. By itself it does not refuse the finish.
+// withEarlier adds a problem that an earlier run has recorded to the checks of this run. If the check of that name has
+// found a problem too, the two are merged. If it has found nothing, the earlier problem takes its place.
 func withEarlier(checks []Check, old Check) []Check {
 	old.Detail = "an earlier run has found this; --compare checks it again, and needs --users for MinIO's keys"
-	old.Failed, old.AllowsFinish = false, true
-	switch i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == old.Name }); {
-	case i < 0:
-		checks = append(checks, old)
-	case checks[i].IsProblem():
+	old.Failed, old.AllowsFinish = false, true // an earlier finding alone does not refuse the finish
+	i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == old.Name })
+	if i < 0 {
+		return append(checks, old)
+	}
+	if checks[i].IsProblem() {
 		checks[i].absorb(old)
-	default:
+	} else {
 		checks[i] = old
 	}
 	return checks
@@ -203,17 +225,19 @@ func withEarlier(checks []Check, old Check) []Check {
 // LastSaveTime is how long an interrupted run tries to save its findings.
 const LastSaveTime = 3 * time.Second
 
-// runRecorded makes a pass that changes the bucket. Until its end the record says that it is not whole, in case the
-// command is killed. A further pass that finds nothing to do leaves the record alone, since Ctrl-C is how --follow
-// ends.
+// runRecorded makes a pass that changes the bucket, and keeps the bucket's record up to date. While the pass makes
+// changes, the record says that it is not whole, in case the command is killed.
 func (m *Import) runRecorded(ctx context.Context, b *Bucket, p Pass, round Round) (Counts, error) {
-	p.Checkpoint = func(found []Findings) error { return m.save(ctx, b, withFindings(b.Findings, found), false) }
-	err := m.recall(ctx, b)
-	if err == nil && !b.isMeasured {
-		err = p.Checkpoint(nil)
-	}
-	if err != nil {
+	p.Checkpoint = func(found []Findings) error { return m.saveMidway(ctx, b, found) }
+	if err := m.recall(ctx, b); err != nil {
 		return Counts{}, err
+	}
+	// Later passes mark the record only at their first change, so Ctrl-C leaves it whole while --follow is idle.
+	isFirstPass := !b.isMeasured
+	if isFirstPass {
+		if err := m.saveMidway(ctx, b, nil); err != nil {
+			return Counts{}, err
+		}
 	}
 	p.Source.hasDamage.Store(b.Count(Failed) > 0)
 	result, err := p.Run(ctx)
@@ -223,17 +247,26 @@ func (m *Import) runRecorded(ctx context.Context, b *Bucket, p Pass, round Round
 	return result.Counts, cmp.Or(err, saveErr)
 }
 
-// saveAfterPass also works after an interruption. A record that is still whole then stays so.
+// saveMidway records what a running pass has found so far, and that the pass has not reached its end.
+func (m *Import) saveMidway(ctx context.Context, b *Bucket, found []Findings) error {
+	const isWhole = false
+	return m.save(ctx, b, withFindings(b.Findings, found), isWhole)
+}
+
+// saveAfterPass records the findings of a pass that has ended. If the run was interrupted, it still tries that for
+// LastSaveTime.
 func (m *Import) saveAfterPass(ctx context.Context, b *Bucket, isWhole bool) error {
 	if ctx.Err() == nil {
 		return m.save(ctx, b, b.Findings, isWhole)
 	}
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), LastSaveTime)
+	lastChance, cancel := context.WithTimeout(context.WithoutCancel(ctx), LastSaveTime)
 	defer cancel()
-	return m.save(last, b, b.Findings, isWhole || b.isWhole)
+	wasInterruptedWhileIdle := b.isWhole // the first change of a pass would have cleared this
+	return m.save(lastChance, b, b.Findings, isWhole || wasInterruptedWhileIdle)
 }
 
-// recall adds what earlier runs have found to the bucket, once.
+// recall loads what earlier runs have recorded into the bucket, once. It leaves out the kinds of findings that this run
+// has found itself.
 func (m *Import) recall(ctx context.Context, b *Bucket) (err error) {
 	if b.isRecalled {
 		return nil
@@ -266,25 +299,40 @@ func (m *Import) Recall(ctx context.Context) error {
 	return nil
 }
 
-// EarlierChecks judges the buckets in a state without the source, by what Recall has found.
+// EarlierChecks judges the import without the source, by the records that Recall has loaded. It looks only at the
+// buckets in the given state.
 func (m *Import) EarlierChecks(state State) (checks []Check) {
 	var lacking []string
 	for _, b := range m.Buckets {
-		if b.State != state {
-			continue
-		}
-		lacking = append(lacking, b.lacking...)
-		checks = append(checks, b.checkEarlierRuns())
-		for _, c := range b.problems {
-			if c.Bucket != "" {
-				c.Detail = "at the last comparison: " + c.Detail
-				checks = append(checks, c)
-			}
+		if b.State == state {
+			checks = append(checks, b.checkEarlierRuns())
+			checks = append(checks, b.problemsOfLastComparison()...)
+			lacking = append(lacking, b.lacking...)
 		}
 	}
-	slices.Sort(lacking)
-	for _, name := range slices.Compact(lacking) {
-		if len(m.Names) == 0 && !m.isImported[name] {
+	if m.isForAllBuckets() {
+		checks = append(checks, m.checkLacking(lacking)...)
+	}
+	return checks
+}
+
+// problemsOfLastComparison returns the recorded problems of this bucket, without those that concern all buckets.
+func (b *Bucket) problemsOfLastComparison() (checks []Check) {
+	for _, c := range b.problems {
+		if c.Bucket != "" {
+			c.Detail = "at the last comparison: " + c.Detail
+			checks = append(checks, c)
+		}
+	}
+	return checks
+}
+
+// checkLacking takes the names of buckets that earlier runs saw at the source. It returns a check that differs for each
+// bucket that is still not imported.
+func (m *Import) checkLacking(names []string) (checks []Check) {
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if !m.isImported[name] {
 			const detail = "the source had this bucket, and it is not imported"
 			checks = append(checks, Check{Name: "earlier runs", Bucket: name, Outcome: Differs, Detail: detail})
 		}
@@ -292,20 +340,24 @@ func (m *Import) EarlierChecks(state State) (checks []Check) {
 	return checks
 }
 
+// checkEarlierRuns judges by the bucket's record whether the earlier runs have brought everything.
 func (b *Bucket) checkEarlierRuns() Check {
 	c := Check{Name: "earlier runs", Bucket: b.Name, Outcome: NotRun}
-	switch missing := b.Left + b.Unsettled; {
-	case b.saved == "" && b.needsRecord:
+	lacksRecord := b.saved == ""
+	kept := b.Count(MassRemoval)
+	missing := b.Left + b.Unsettled // includes the kept ones
+	switch {
+	case lacksRecord && b.needsRecord:
 		c.Failed = true
 		c.Detail = "nothing shows that a pass has reached its end, so any number of versions may be missing"
-	case b.saved == "":
+	case lacksRecord:
 		c.Detail = "weedd 0.5.0 has kept no record of them; see their reports"
 	case !b.isWhole:
 		c.Failed, c.Detail = true, "the last pass did not reach its end, so any number of versions may be missing"
-	case b.Count(MassRemoval) > 0:
+	case kept > 0:
 		c.Outcome = Differs
-		c.Detail = "weedd has kept " + volume.Count(b.Count(MassRemoval), "version") + " that the source has lost"
-		if others := missing - b.Count(MassRemoval); others > 0 {
+		c.Detail = "weedd has kept " + volume.Count(kept, "version") + " that the source has lost"
+		if others := missing - kept; others > 0 {
 			c.Detail += fmt.Sprintf(", and could not bring %d", others)
 		}
 	case missing > 0:

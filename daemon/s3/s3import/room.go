@@ -22,8 +22,12 @@ type Room struct {
 	lacksNodes bool // too few are up for all copies, so the usable space counts nothing, while uploads may go on
 }
 
-// IsSurelyTooSmall reports whether the bytes exceed the usable space of a cluster that can make all copies.
-func (r Room) IsSurelyTooSmall() bool { return !r.Fits && r.Usable != nil && !r.lacksNodes }
+// IsSurelyTooSmall reports whether the bytes do not fit, and that verdict can be trusted. It can if the usable space is
+// known, and enough nodes are up for all copies.
+func (r Room) IsSurelyTooSmall() bool {
+	isTrusted := r.Usable != nil && !r.lacksNodes
+	return isTrusted && !r.Fits
+}
 
 // MeasureRoom asks the cluster whether it has room for so many bytes of objects.
 func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, error) {
@@ -31,20 +35,32 @@ func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, erro
 	if err != nil {
 		return Room{}, err
 	}
-	collection := volume.ReservedCollection(cmp.Or(view.S3, &cluster.ViewS3{}).Store)
-	out, err := c.Operate(ctx, cluster.Operation{Replication: &cluster.Replication{Collection: collection}})
+	copies, err := askCopiesOfObjects(ctx, c, view)
 	if err != nil {
 		return Room{}, err
 	}
-	replicated := cmp.Or(out.Replication, &cluster.Replicated{})
-	placement := cmp.Or(replicated.New, replicated.Default, new(volume.Placement))
-	return roomIn(view, bytes, placement.Copies()), nil
+	return roomIn(view, bytes, copies), nil
 }
 
-// roomIn judges by the usable space, unless the leader does not know it, or has counted with the copies of files by id.
+// askCopiesOfObjects returns how many copies the cluster makes of a new object.
+func askCopiesOfObjects(ctx context.Context, c *admin.Cluster, view cluster.View) (int, error) {
+	s3 := cmp.Or(view.S3, &cluster.ViewS3{})
+	question := cluster.Replication{Collection: volume.ReservedCollection(s3.Store)}
+	out, err := c.Operate(ctx, cluster.Operation{Replication: &question})
+	if err != nil {
+		return 0, err
+	}
+	answer := cmp.Or(out.Replication, &cluster.Replicated{})
+	placement := cmp.Or(answer.New, answer.Default, new(volume.Placement))
+	return placement.Copies(), nil
+}
+
+// roomIn says whether so many bytes of objects fit into a cluster. The leader's figure for the usable space decides, if
+// it is known and assumes this number of copies. Otherwise the free bytes of the nodes decide.
 func roomIn(view cluster.View, bytes int64, copies int) Room {
 	room := roomFor(bytes, copies, view.Nodes)
-	alive := slices.DeleteFunc(slices.Clone(view.Nodes), func(n cluster.ViewNode) bool { return !n.Alive })
+	isDown := func(n cluster.ViewNode) bool { return !n.Alive }
+	alive := slices.DeleteFunc(slices.Clone(view.Nodes), isDown)
 	room.lacksNodes = len(alive) < copies
 	if view.KnowsUsableSpace() && view.Space.Copies == copies {
 		room.Usable = &view.Space.Usable
@@ -53,7 +69,7 @@ func roomIn(view cluster.View, bytes int64, copies int) Room {
 	return room
 }
 
-// roomFor judges by whole copies.
+// roomFor says whether the free bytes of the nodes hold so many whole copies. It leaves a tenth of them in reserve.
 func roomFor(bytes int64, copies int, nodes []cluster.ViewNode) Room {
 	room, usable := Room{Bytes: bytes, Copies: copies}, int64(0)
 	for _, n := range nodes {
@@ -66,14 +82,18 @@ func roomFor(bytes int64, copies int, nodes []cluster.ViewNode) Room {
 	return room
 }
 
+// freeBytesOf returns how much a node can still write. Directories on one device share its space, so a device counts
+// only once. A directory whose device is unknown always counts.
 func freeBytesOf(n cluster.ViewNode) (free int64) {
-	counted := map[string]bool{}
+	isCounted := map[string]bool{} // by device
 	for _, d := range n.Disks {
 		takesWrites := n.Alive && d.Fenced == "" && !d.Missing
-		if takesWrites && !counted[d.Device] {
-			free += max(0, int64(d.FreeB)-int64(d.MinFreeB))
-			// Directories on one device share its space. An unknown device is taken for a new one.
-			counted[d.Device] = d.Device != ""
+		if !takesWrites || isCounted[d.Device] {
+			continue
+		}
+		free += max(0, int64(d.FreeB)-int64(d.MinFreeB))
+		if d.Device != "" {
+			isCounted[d.Device] = true
 		}
 	}
 	return free
