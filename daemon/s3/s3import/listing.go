@@ -68,7 +68,10 @@ type entry struct {
 	}
 }
 
-var errBrokenListing = &sourceError{errors.New("the source's listing breaks off, or is not one of S3"), true}
+var errBrokenListing = &sourceError{
+	error:       errors.New("the source's listing breaks off, or is not one of S3"),
+	isTransient: true,
+}
 
 // listing reads the versions of the source page by page.
 type listing struct {
@@ -93,7 +96,10 @@ func (s *Source) list(versioned bool, prefix string) *listing {
 
 func (l *listing) hasMore() bool { return l.query != nil }
 
-// next returns the versions of the next page, and sets restarted.
+// mayHaveMoreOf reports whether a further page may have versions of a key, because the listing has not passed that key.
+func (l *listing) mayHaveMoreOf(key string) bool { return l.hasMore() && l.last.Key <= key }
+
+// next returns the versions of the next page, and sets l.restarted.
 func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 	l.restarted = nil
 	p, err := fetch(ctx, func() (*page, error) { return l.read(ctx) })
@@ -103,49 +109,80 @@ func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 	if err := p.decodeEntries(); err != nil {
 		return nil, err
 	}
-	for _, e := range arrange(slices.Clone(p.Entries), l.last.Key) {
+	versions = l.takeEntries(arrange(slices.Clone(p.Entries), l.last.Key))
+	l.query, err = p.nextQuery(l.query)
+	return versions, err
+}
+
+// takeEntries returns the versions for the entries of one page. It leaves out what the source lists a second time, and
+// notes in l.restarted each key whose listing begins anew.
+func (l *listing) takeEntries(entries []entry) (versions []*version) {
+	for _, e := range entries {
 		isFirstOfPage := len(versions) == 0
-		isRepeated := l.repeatsKey(e, isFirstOfPage)
-		if isRepeated && !l.skipping {
-			l.restarted = append(l.restarted, l.last)
+		if l.repeatsKey(e, isFirstOfPage) {
+			if !l.skipping {
+				l.restarted = append(l.restarted, l.last)
+			}
+			l.skipping = true
+			continue
 		}
-		l.skipping = isRepeated
-		isOverlap := e.Key == l.last.Key && e.VersionID == l.last.SourceID // with the page before
-		if !isRepeated && !isOverlap {
+		l.skipping = false
+		overlapsLastPage := e.Key == l.last.Key && e.VersionID == l.last.SourceID
+		if !overlapsLastPage {
 			versions = append(versions, l.takeEntry(e))
 		}
 	}
-	l.query, err = p.nextQuery(l.query)
-	return versions, err
+	return versions
 }
 
 // repeatsKey reports whether an entry belongs to a second listing of the last key. If the last version of a page is
 // deleted before the next page is read, MinIO lists that key again from its latest version.
 func (l *listing) repeatsKey(e entry, isFirstOfPage bool) bool {
-	isRestart := isFirstOfPage && e.isSurelyLatest()
-	return e.Key == l.last.Key && (l.skipping || isRestart || !l.versioned)
+	switch {
+	case e.Key != l.last.Key:
+		return false
+	case !l.versioned: // each key has only one entry
+		return true
+	case l.skipping: // the second listing has begun already
+		return true
+	}
+	return isFirstOfPage && e.isSurelyLatest()
 }
 
-// isSurelyLatest leaves out null versions, since SeaweedFS calls each of them the latest.
+// isSurelyLatest reports whether the entry is its key's current version. The flag of a null version is not believed,
+// since SeaweedFS calls each null version the latest.
 func (e entry) isSurelyLatest() bool { return e.IsLatest && e.VersionID != "null" }
 
-// read makes one attempt at the next page. It first adds MinIO's metadata=true, and asks without that if
-// it fails: a server may refuse the parameter, and MinIO answers with broken XML if user metadata has an odd name.
+// read makes one attempt at the next page. It fails with errBrokenListing for an answer that is not such a page.
 func (l *listing) read(ctx context.Context) (*page, error) {
-	described := maps.Clone(l.query)
-	described.Set("metadata", "true")
-	p := new(page)
-	err := l.source.getOnce(ctx, "", described, p)
+	p, err := l.askForPage(ctx)
 	if err != nil {
-		p = new(page)
-		err = l.source.getOnce(ctx, "", l.query, p)
+		return p, err
 	}
-	isOtherKind := l.versioned && p.XMLName.Local == "ListBucketResult" // a server that ignores ?versions
-	if err == nil && (p.IsTruncated == nil || isOtherKind) {
-		err = errBrokenListing
+	lacksEndMark := p.IsTruncated == nil
+	ignoresVersions := l.versioned && p.listsObjects()
+	if lacksEndMark || ignoresVersions {
+		return p, errBrokenListing
 	}
-	return p, err
+	return p, nil
 }
+
+// askForPage first asks with MinIO's parameter metadata=true, and without it if that fails. Another server may refuse
+// the parameter, and MinIO answers with broken XML if user metadata has an odd name.
+func (l *listing) askForPage(ctx context.Context) (*page, error) {
+	withMetadata := maps.Clone(l.query)
+	withMetadata.Set("metadata", "true")
+	described := new(page)
+	if err := l.source.getOnce(ctx, "", withMetadata, described); err == nil {
+		return described, nil
+	}
+	plain := new(page)
+	err := l.source.getOnce(ctx, "", l.query, plain)
+	return plain, err
+}
+
+// listsObjects reports whether the page is one of objects, and not of versions.
+func (p *page) listsObjects() bool { return p.XMLName.Local == "ListBucketResult" }
 
 func (p *page) decode(key string) (string, error) {
 	if p.EncodingType != "url" {
@@ -160,20 +197,30 @@ func (p *page) decode(key string) (string, error) {
 
 // decodeEntries keeps only the versions and markers, and decodes their keys.
 func (p *page) decodeEntries() (err error) {
-	p.Entries = slices.DeleteFunc(p.Entries, func(e entry) bool {
-		return e.XMLName.Local != "Version" && e.XMLName.Local != "Contents" && !e.isMarker()
-	})
-	for i := 0; i < len(p.Entries) && err == nil; i++ {
-		p.Entries[i].Key, err = p.decode(p.Entries[i].Key)
+	p.Entries = slices.DeleteFunc(p.Entries, entry.isOtherElement)
+	for i, e := range p.Entries {
+		if p.Entries[i].Key, err = p.decode(e.Key); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
-// keyMarker returns the key at which the next page begins. Some servers encode the keys but not the marker, and
-// decoding it would skip keys. Such a marker is the last key of its page, as it stands.
+// isOtherElement reports whether the entry is an element such as Prefix, and neither a version nor a marker.
+func (e entry) isOtherElement() bool {
+	switch e.XMLName.Local {
+	case "Version", "Contents", "DeleteMarker":
+		return false
+	}
+	return true
+}
+
+// keyMarker returns the key at which the next page begins. Some servers encode the keys of a page but not its marker,
+// and decoding such a marker would skip keys.
 func (p *page) keyMarker() string {
 	decoded, err := p.decode(p.NextKeyMarker)
-	if err != nil || p.endsWithKey(p.NextKeyMarker) {
+	isPlain := err != nil || p.endsWithKey(p.NextKeyMarker) // it cannot be decoded, or is a decoded key already
+	if isPlain {
 		return p.NextKeyMarker
 	}
 	return decoded
@@ -201,7 +248,8 @@ func (p *page) nextQuery(query url.Values) (url.Values, error) {
 		}
 	}
 	lacksPosition := marker == "" && p.NextContinuationToken == ""
-	if lacksPosition || next.Encode() == query.Encode() {
+	standsStill := next.Encode() == query.Encode()
+	if lacksPosition || standsStill {
 		return nil, errBrokenListing
 	}
 	return next, nil
@@ -240,15 +288,16 @@ func (e entry) asVersion() *version {
 	return v
 }
 
-// placeOf returns the place of the next version. That is its time, but at least a microsecond below the version
-// before it. So weedd keeps the order of the listing, and all passes give a version the same id, unless a newer one
-// comes or goes whose time is not later.
+// placeOf returns the place of the next version: the time by which weedd sorts it among the versions of its key.
+// That is the version's own time, unless this would break the order of the listing. Then it is a microsecond below the
+// place of the version before. The place goes into the id, so each pass gives an unchanged history the same ids.
 func (l *listing) placeOf(v *version) time.Time {
 	place := v.Modified.Truncate(time.Microsecond)
 	if place.Before(earliestPlace) {
 		place = earliestPlace
 	}
-	if v.Key == l.last.Key && !place.Before(l.lastPlace) {
+	breaksOrder := v.Key == l.last.Key && !place.Before(l.lastPlace)
+	if breaksOrder {
 		return l.lastPlace.Add(-time.Microsecond)
 	}
 	return place
@@ -259,10 +308,11 @@ var (
 	latestPlace   = time.Date(10_000, 1, 2, 0, 0, 0, 0, time.UTC) // after each time that a listing can spell
 )
 
-// idAt returns the id in weedd of the source's version, and for the null version its place.
+// idAt returns the id that a version of the source gets in weedd, made of its place and a hash of the source's id.
+// The id of a null version is fixed, so its place is returned apart. nullPlace is "" for all other versions.
 func idAt(place time.Time, sourceID string) (id, nullPlace metadata.VersionID) {
 	if sourceID == string(metadata.NullVersion) {
-		// That is where it is if it came before the bucket got versioning.
+		// weedd gives this place also to an object that came before the bucket got versioning.
 		return metadata.NullVersion, metadata.VersionIDAt(place, 0)
 	}
 	serial := fnv.New64a()

@@ -35,6 +35,7 @@ func compareOrder(a, b *metadata.Object) int {
 	return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(placeOfB, placeOfA))
 }
 
+// walk starts the work for each version of the source, and then settles the strays: the versions that only weedd has.
 func (m *merge) walk(ctx context.Context) error {
 	if err := m.takeListed(ctx); err != nil {
 		return err
@@ -44,21 +45,25 @@ func (m *merge) walk(ctx context.Context) error {
 	}
 	isSourceEmpty := m.furthest.Key == ""
 	if isSourceEmpty {
-		first, err := m.stored.peek(ctx)
-		if first == nil {
+		firstStored, err := m.stored.peek(ctx)
+		if err != nil {
 			return err
 		}
+		if firstStored == nil { // both sides are empty
+			return nil
+		}
 		if doubt := m.CheckDrained(); doubt != nil {
-			m.spareAll(first, doubt)
+			m.spareAll(firstStored, doubt)
 			return nil
 		}
 	}
-	if _, err := m.advanceStored(ctx, nil); err != nil {
+	if err := m.addRestToStrays(ctx); err != nil {
 		return err
 	}
 	return m.strays.finish(ctx)
 }
 
+// takeListed reads the source's listing page by page, and starts the work for each version.
 func (m *merge) takeListed(ctx context.Context) error {
 	for listed := m.Source.list(m.Versioned, ""); listed.hasMore(); {
 		began := time.Now()
@@ -80,14 +85,15 @@ func (m *merge) takeListed(ctx context.Context) error {
 	return nil
 }
 
-// spareAll notes that weedd's versions stay, since a source that lists nothing may not have been emptied on purpose.
+// spareAll notes that all of weedd's versions stay, although the source lists none. doubt says why the empty listing is
+// not believed. first serves as the example.
 func (m *merge) spareAll(first *metadata.Object, doubt error) {
 	m.note(SourceEmpty, first, doubt.Error())
 	u := m.Bucket.Usage
 	m.count(Counts{Spared: u.Objects + u.OldVersions, SparedBytes: u.Bytes})
 }
 
-// take starts the work for a version that the source has listed.
+// take counts a version that the source has listed, finds weedd's copy of it, and starts the work that brings it.
 func (m *merge) take(ctx context.Context, v *version) error {
 	if v.DeleteMarker {
 		m.count(Counts{Markers: 1})
@@ -101,11 +107,8 @@ func (m *merge) take(ctx context.Context, v *version) error {
 	if v.isMisplaced {
 		m.note(OtherLatest, &v.Object, "")
 	}
-	if !m.hasCheckedRights && !v.DeleteMarker {
-		m.hasCheckedRights = true
-		if err := m.checkRights(ctx, v); err != nil {
-			return err
-		}
+	if err := m.checkRightsOnce(ctx, v); err != nil {
+		return err
 	}
 	stored, err := m.claimStored(ctx, v)
 	if err != nil {
@@ -118,8 +121,16 @@ func (m *merge) take(ctx context.Context, v *version) error {
 	return nil
 }
 
-// takeMarker starts the work for a listed delete marker. With suspended versioning, a marker destroys the null version.
-// That is a removal, so such a marker waits with the strays.
+// checkRightsOnce tries the rights of the credentials on the first version that is no delete marker.
+func (m *merge) checkRightsOnce(ctx context.Context, v *version) error {
+	if m.hasCheckedRights || v.DeleteMarker {
+		return nil
+	}
+	m.hasCheckedRights = true
+	return m.checkRights(ctx, v)
+}
+
+// takeMarker starts the work for a listed delete marker. stored is weedd's version with the marker's id, or nil.
 func (m *merge) takeMarker(ctx context.Context, marker *version, stored *metadata.Object) (err error) {
 	if marker.Version == metadata.NullVersion {
 		m.nullMarkers++
@@ -129,40 +140,55 @@ func (m *merge) takeMarker(ctx context.Context, marker *version, stored *metadat
 			return err
 		}
 	}
-	switch {
-	case stored != nil && !stored.DeleteMarker:
+	// With suspended versioning, a marker destroys the null version. That is a removal, so it waits with the strays.
+	destroysVersion := stored != nil && !stored.DeleteMarker
+	if destroysVersion {
 		return m.strays.addReplaced(ctx, stored, marker)
-	case stored == nil || !m.Source.isSame(stored, &marker.Object):
+	}
+	isThere := stored != nil && m.Source.isSame(stored, &marker.Object)
+	if !isThere {
 		m.start(ctx, &marker.Object, func() error { return m.bring(ctx, marker, stored) })
 	}
 	return nil
 }
 
-// claimStored returns weedd's copy of a listed version, or nil, and keeps it from being a stray.
+// claimStored returns weedd's copy of a listed version, or nil. It also sees to it that this copy counts as no stray.
 func (m *merge) claimStored(ctx context.Context, v *version) (*metadata.Object, error) {
 	isOutOfOrder := compareOrder(&v.Object, &m.furthest) <= 0 // as SeaweedFS lists a/b before a-b
 	if isOutOfOrder {
-		stored, err := m.find(ctx, &v.Object)
-		if stored != nil {
-			m.strays.listedLate(stored)
-		}
-		return stored, err
+		return m.claimPassed(ctx, v)
 	}
 	m.furthest = v.Object
 	stored, err := m.advanceStored(ctx, &v.Object)
-	if v.Version == metadata.NullVersion { // it replaces the stored one, wherever that is
-		m.strays.forget(&v.Object)
-		m.nullOfKey = v.Key
+	if v.Version == metadata.NullVersion {
+		// v replaces weedd's null version of the key, even if that is at another place.
+		m.strays.forget(&v.Object) // in case weedd's listing has passed it
+		m.nullOfKey = v.Key        // in case it is still to come
 	}
 	return stored, err
 }
 
-// mayHaveMoved reports whether weedd may have the null version at another place than the source has listed, so that
-// the merge has not met it.
-func (m *merge) mayHaveMoved(v *version, stored *metadata.Object) bool {
-	return stored == nil && v.Version == metadata.NullVersion && m.stored.last != nil
+// claimPassed is claimStored for a version whose place weedd's listing has passed already. So weedd's copy must be
+// looked up, and taken back from the strays.
+func (m *merge) claimPassed(ctx context.Context, v *version) (*metadata.Object, error) {
+	stored, err := m.find(ctx, &v.Object)
+	if stored != nil {
+		m.strays.listedLate(stored)
+	}
+	return stored, err
 }
 
+// mayHaveMoved reports whether weedd may have v although its listing had nothing at v's place. Only a null version can
+// be elsewhere, since its id does not fix its place. stored is what the listing had at that place, or nil.
+func (m *merge) mayHaveMoved(v *version, stored *metadata.Object) bool {
+	if stored != nil {
+		return false
+	}
+	hasStoredAny := m.stored.last != nil
+	return v.Version == metadata.NullVersion && hasStoredAny
+}
+
+// startBringing has a worker bring a version. If weedd's copy may be at another place, the worker first looks it up.
 func (m *merge) startBringing(ctx context.Context, v *version, stored *metadata.Object) {
 	mayHaveMoved := m.mayHaveMoved(v, stored)
 	m.start(ctx, &v.Object, func() (err error) {
@@ -182,29 +208,49 @@ func checkStorable(v *version) error {
 	return metadata.CheckKey(v.Key)
 }
 
-// advanceStored goes through weedd's listing up to the place of o, or for nil to its end. It returns the version at
-// that place, if there is one. It adds those before it to the strays.
-func (m *merge) advanceStored(ctx context.Context, o *metadata.Object) (*metadata.Object, error) {
+// advanceStored goes through weedd's listing up to the place of a listed version. It returns weedd's version at that
+// place, or nil. The versions that it passes on the way become strays.
+func (m *merge) advanceStored(ctx context.Context, listed *metadata.Object) (*metadata.Object, error) {
 	for {
 		next, err := m.stored.peek(ctx)
 		if next == nil {
 			return nil, err
 		}
-		if o != nil && compareOrder(next, o) > 0 {
+		order := compareOrder(next, listed)
+		if order > 0 {
 			return nil, nil
 		}
-		m.stored.page = m.stored.page[1:]
-		if o != nil && compareOrder(next, o) == 0 {
+		m.stored.skip()
+		if order == 0 {
 			return next, nil
 		}
-		isReplacedByListed := next.Version == metadata.NullVersion && next.Key == m.nullOfKey
-		if isReplacedByListed {
-			continue
-		}
-		if err := m.strays.add(ctx, next); err != nil {
+		if err := m.addToStrays(ctx, next); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// addRestToStrays goes through the rest of weedd's listing, after the source's listing has ended.
+func (m *merge) addRestToStrays(ctx context.Context) error {
+	for {
+		next, err := m.stored.peek(ctx)
+		if next == nil {
+			return err
+		}
+		m.stored.skip()
+		if err := m.addToStrays(ctx, next); err != nil {
+			return err
+		}
+	}
+}
+
+// addToStrays makes one of weedd's versions a stray, unless a null version that the source has listed replaces it.
+func (m *merge) addToStrays(ctx context.Context, stored *metadata.Object) error {
+	isReplacedByListed := stored.Version == metadata.NullVersion && stored.Key == m.nullOfKey
+	if isReplacedByListed {
+		return nil
+	}
+	return m.strays.add(ctx, stored)
 }
 
 // find returns weedd's version with the key and the id of o, or nil.
@@ -221,8 +267,9 @@ func (r *run) find(ctx context.Context, o *metadata.Object) (*metadata.Object, e
 	return new(r.asInRealPass(answer.Objects[0])), nil
 }
 
-// asInRealPass returns a stored version as a pass that copies would see it. If the source has got versioning, such a
-// pass first gives that to weedd's bucket, which makes each object a null version. A pass that only counts cannot.
+// asInRealPass returns a stored version as a pass that copies would see it. The two differ if the source has turned on
+// versioning since the last copy. A pass that copies then turns it on in weedd too, which makes each object a null
+// version. A pass that only counts changes nothing, so its objects get their null ids here.
 func (r *run) asInRealPass(o metadata.Object) metadata.Object {
 	if r.Versioned && o.Version == "" {
 		o.Version, o.Place = idAt(o.Modified, string(metadata.NullVersion))
@@ -239,27 +286,38 @@ type storedListing struct {
 	more bool
 }
 
-// peek returns the next version, or nil at the end and with an error.
+// peek returns the next version, and stays before it. It returns nil at the end of the listing, and with an error.
 func (l *storedListing) peek(ctx context.Context) (*metadata.Object, error) {
 	for len(l.page) == 0 && l.more {
-		began := time.Now()
-		err := Repeat(ctx, func() (err error) {
-			l.page, l.more, err = l.Bucket.List(ctx, l.last)
-			return err
-		})
-		l.timing.listing += time.Since(began)
-		if err != nil {
+		if err := l.readPage(ctx); err != nil {
 			return nil, err
-		}
-		if len(l.page) > 0 {
-			l.last = new(l.page[len(l.page)-1])
-		}
-		for i, o := range l.page {
-			l.page[i] = l.asInRealPass(o)
 		}
 	}
 	if len(l.page) == 0 {
 		return nil, nil
 	}
 	return &l.page[0], nil
+}
+
+// skip passes the version that peek has returned.
+func (l *storedListing) skip() { l.page = l.page[1:] }
+
+// readPage reads the next page into l.page.
+func (l *storedListing) readPage(ctx context.Context) error {
+	began := time.Now()
+	err := Repeat(ctx, func() (err error) {
+		l.page, l.more, err = l.Bucket.List(ctx, l.last)
+		return err
+	})
+	l.timing.listing += time.Since(began)
+	if err != nil {
+		return err
+	}
+	if len(l.page) > 0 {
+		l.last = new(l.page[len(l.page)-1]) // a copy, which the loop below leaves as it is stored
+	}
+	for i, o := range l.page {
+		l.page[i] = l.asInRealPass(o)
+	}
+	return nil
 }

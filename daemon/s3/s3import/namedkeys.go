@@ -54,16 +54,9 @@ func (m *Import) keysOf(b *Bucket) (keys []string) {
 
 // takeNamed starts the work for the keys that the operator has named, and that the listing has left out.
 func (m *merge) takeNamed(ctx context.Context) error {
-	for keys := range slices.Chunk(slices.Sorted(maps.Keys(m.named)), metadata.MaxPage) {
-		histories := make([][]*version, len(keys))
-		for i, key := range keys {
-			m.start(ctx, &metadata.Object{Key: key}, func() (err error) {
-				histories[i], err = m.historyOf(ctx, key)
-				return err
-			})
-		}
-		m.pending.Wait()
-		for _, v := range slices.Concat(histories...) {
+	unlisted := slices.Sorted(maps.Keys(m.named))
+	for keys := range slices.Chunk(unlisted, metadata.MaxPage) {
+		for _, v := range m.versionsOfKeys(ctx, keys) {
 			if err := m.take(ctx, v); err != nil {
 				return err
 			}
@@ -72,14 +65,31 @@ func (m *merge) takeNamed(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// historyOf returns the versions of a key. If not even a listing of that key shows them, it returns the current one.
+// versionsOfKeys has the workers ask the source for each key, and waits for them. It returns the versions in the order
+// of the keys.
+func (r *run) versionsOfKeys(ctx context.Context, keys []string) []*version {
+	histories := make([][]*version, len(keys))
+	for i, key := range keys {
+		r.start(ctx, &metadata.Object{Key: key}, func() (err error) {
+			histories[i], err = r.historyOf(ctx, key)
+			return err
+		})
+	}
+	r.pending.Wait()
+	return slices.Concat(histories...)
+}
+
+// historyOf returns the versions of a key, from a listing with that key as its prefix. If even this listing hides the
+// key, historyOf returns only the current version.
 func (r *run) historyOf(ctx context.Context, key string) (history []*version, _ error) {
-	for l := r.Source.list(r.Versioned, key); l.hasMore() && l.last.Key <= key; {
-		versions, err := l.next(ctx)
+	hasOtherKey := func(v *version) bool { return v.Key != key }
+	listed := r.Source.list(r.Versioned, key)
+	for listed.mayHaveMoreOf(key) {
+		versions, err := listed.next(ctx)
 		if err != nil {
 			return nil, err
 		}
-		history = append(history, slices.DeleteFunc(versions, func(v *version) bool { return v.Key != key })...)
+		history = append(history, slices.DeleteFunc(versions, hasOtherKey)...)
 	}
 	if len(history) > 0 {
 		return history, nil
@@ -87,25 +97,19 @@ func (r *run) historyOf(ctx context.Context, key string) (history []*version, _ 
 	return r.historyOfHidden(ctx, key)
 }
 
-// historyOfHidden returns the current version of a key that no listing shows, and notes that it is the only one, or
-// missing.
+// historyOfHidden returns the current version of a key that no listing shows. It notes a finding if the source lacks
+// the key, or if older versions may stay behind.
 func (r *run) historyOfHidden(ctx context.Context, key string) ([]*version, error) {
 	named := &metadata.Object{Key: key}
 	stored, err := r.find(ctx, named)
 	if err != nil {
 		return nil, err
 	}
-	current, header, err := r.Source.current(ctx, http.MethodHead, key)
+	e, exists, err := r.Source.entryOfCurrent(ctx, key, stored)
 	if err != nil {
 		return nil, err
 	}
-	e := entry{Key: key, VersionID: header.Get("X-Amz-Version-Id")}
-	switch {
-	case current != nil:
-		e.ETag, e.Size, e.LastModified = current.ETag, current.Size, current.Modified
-	case stored != nil && header.Get("X-Amz-Delete-Marker") == "true":
-		e.XMLName.Local, e.LastModified = "DeleteMarker", stored.Modified // the source does not tell its time
-	default:
+	if !exists {
 		r.note(NotFound, named, "")
 		return nil, nil
 	}
@@ -113,11 +117,34 @@ func (r *run) historyOfHidden(ctx context.Context, key string) ([]*version, erro
 		r.note(OnlyCurrent, named, "")
 		e.LastModified = e.timeNotBelow(stored)
 	}
-	return []*version{r.Source.list(r.Versioned, key).takeEntry(e)}, nil
+	asListed := r.Source.list(r.Versioned, key).takeEntry(e) // this sends no request, and gives it an id and a place
+	return []*version{asListed}, nil
 }
 
-// timeNotBelow returns the time for an entry that was made from a header. That has only whole seconds, which must not
-// put the version below the one that it has replaced. stored may be nil.
+// entryOfCurrent asks the source for a key, and makes up the entry that a listing would have for its current version.
+// stored is weedd's latest version of the key, or nil. A delete marker counts only if weedd has a version to hide.
+func (s *Source) entryOfCurrent(
+	ctx context.Context, key string, stored *metadata.Object,
+) (e entry, exists bool, _ error) {
+	current, header, err := s.current(ctx, http.MethodHead, key)
+	if err != nil {
+		return entry{}, false, err
+	}
+	e = entry{Key: key, VersionID: header.Get("X-Amz-Version-Id")}
+	if current != nil {
+		e.ETag, e.Size, e.LastModified = current.ETag, current.Size, current.Modified
+		return e, true, nil
+	}
+	if stored != nil && header.Get("X-Amz-Delete-Marker") == "true" {
+		e.XMLName.Local = "DeleteMarker"
+		e.LastModified = stored.Modified // the source does not tell the marker's time
+		return e, true, nil
+	}
+	return entry{}, false, nil
+}
+
+// timeNotBelow returns the entry's time, raised if needed so that the entry does not sort below stored, which is
+// weedd's latest version of the key, or nil. A time from a header has only whole seconds, so it may be too early.
 func (e entry) timeNotBelow(stored *metadata.Object) time.Time {
 	if stored == nil || e.LastModified.After(stored.Modified) {
 		return e.LastModified

@@ -8,13 +8,12 @@ import (
 
 func (e entry) isMarker() bool { return e.XMLName.Local == "DeleteMarker" }
 
-// arrange returns the entries of a page by key, each version once, and the current one of each key first. It otherwise
-// keeps the source's order, since times do not tell that. The page may go on with the key continued.
-func arrange(entries []entry, continued string) []entry {
+// arrange returns the entries of a page by key, each version once, and the current version of each key first. It
+// otherwise keeps the source's order, since times do not tell that order. continuedKey is the last key of the page
+// before, whose current version has been listed already.
+func arrange(entries []entry, continuedKey string) []entry {
 	entries = withoutRepeats(entries)
-	// MinIO before 2022-10 lists all markers of a page, and then all versions.
-	markers := leadingMarkers(entries)
-	isSplit := markers > 0 && !slices.ContainsFunc(entries[markers:], entry.isMarker)
+	isSplit := hasAllMarkersFirst(entries)
 	if isSplit && !slices.IsSortedFunc(entries, compareAsFolders) {
 		slices.SortStableFunc(entries, compareKeys)
 	}
@@ -23,7 +22,7 @@ func arrange(entries []entry, continued string) []entry {
 		if isSplit {
 			sinkMarkers(history)
 		}
-		if history[0].Key != continued {
+		if history[0].Key != continuedKey {
 			raiseLatest(history)
 		}
 		rest = rest[len(history):]
@@ -31,17 +30,26 @@ func arrange(entries []entry, continued string) []entry {
 	return entries
 }
 
+// hasAllMarkersFirst reports whether a page has delete markers, and all of them come before its versions. MinIO before
+// 2022-10 splits each page like that.
+func hasAllMarkersFirst(entries []entry) bool {
+	markers := leadingMarkers(entries)
+	return markers > 0 && !slices.ContainsFunc(entries[markers:], entry.isMarker)
+}
+
+// withoutRepeats keeps the first entry of each version. It overwrites entries.
 func withoutRepeats(entries []entry) []entry {
-	type id struct{ key, version string }
-	seen := map[id]bool{}
-	once := entries[:0]
+	type versionOfKey struct{ key, version string }
+	seen := map[versionOfKey]bool{}
+	unique := entries[:0]
 	for _, e := range entries {
-		if its := (id{e.Key, e.VersionID}); !seen[its] {
-			seen[its] = true
-			once = append(once, e)
+		id := versionOfKey{e.Key, e.VersionID}
+		if !seen[id] {
+			seen[id] = true
+			unique = append(unique, e)
 		}
 	}
-	return once
+	return unique
 }
 
 // firstHistory returns the entries at the start that have one key.
@@ -67,12 +75,19 @@ func leadingMarkers(entries []entry) (n int) {
 	return n
 }
 
-// sinkMarkers moves the markers at the start of a key's history below the versions that are newer.
+// sinkMarkers moves the markers at the start of a key's history below the versions that are newer. The last marker
+// moves first, so the markers keep their order.
 func sinkMarkers(history []entry) {
-	for from := leadingMarkers(history) - 1; from >= 0; from-- {
-		for i := from; i+1 < len(history) && history[i+1].isVersionNewerThan(history[i]); i++ {
-			history[i], history[i+1] = history[i+1], history[i]
-		}
+	for i := leadingMarkers(history) - 1; i >= 0; i-- {
+		sinkFirst(history[i:])
+	}
+}
+
+// sinkFirst moves the first entry, a marker, behind the newer versions that directly follow it.
+func sinkFirst(entries []entry) {
+	marker := entries[0]
+	for i := 1; i < len(entries) && entries[i].isVersionNewerThan(marker); i++ {
+		entries[i-1], entries[i] = entries[i], marker
 	}
 }
 
@@ -82,12 +97,12 @@ func (e entry) isVersionNewerThan(other entry) bool {
 
 // raiseLatest moves the entry that the source calls the latest to the start of its key's history.
 func raiseLatest(history []entry) {
-	i := slices.IndexFunc(history, func(e entry) bool {
+	isLatest := func(e entry) bool {
 		// SeaweedFS calls an old null version the latest too.
 		isOldNull := e.VersionID == "null" && e.LastModified.Before(history[0].LastModified)
 		return e.IsLatest && !isOldNull
-	})
-	for ; i > 0; i-- {
+	}
+	for i := slices.IndexFunc(history, isLatest); i > 0; i-- {
 		history[i], history[i-1] = history[i-1], history[i]
 	}
 }

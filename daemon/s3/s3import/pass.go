@@ -133,9 +133,10 @@ func (r *run) work() {
 	}
 }
 
-// checkpoint is called before each change.
+// checkpoint gives the findings so far to r.Checkpoint, at most once in checkpointTime. It is called before each
+// change.
 func (r *run) checkpoint() {
-	last := <-r.checkpointed
+	last := <-r.checkpointed // the channel serves as a lock, so other workers wait for this checkpoint
 	if r.Checkpoint != nil && time.Since(last) >= checkpointTime {
 		if err := r.Checkpoint(r.findings()); err != nil {
 			r.fail(err)
@@ -145,25 +146,31 @@ func (r *run) checkpoint() {
 	r.checkpointed <- last
 }
 
-// start has a worker do something for a version. An error that concerns only this version becomes a finding. Any other
-// ends the pass.
+// start queues the work for one version. A worker calls do, unless the pass has ended by then.
 func (r *run) start(ctx context.Context, o *metadata.Object, do func() error) {
 	r.pending.Add(1)
 	r.jobs <- func() {
 		if ctx.Err() != nil {
 			return
 		}
-		err := do()
-		if err == nil || ctx.Err() != nil {
-			return
+		if err := do(); err != nil && ctx.Err() == nil {
+			r.handleFailure(ctx, o, err)
 		}
-		kind := kindOf(err)
-		if kind == "" || isTransient(err) && r.Source.checkAlive(ctx) != nil {
-			r.fail(fmt.Errorf("%q: %w", o.Key, r.Source.Explain(err)))
-			return
-		}
-		r.note(kind, o, err.Error())
 	}
+}
+
+// handleFailure turns an error that concerns only this version into a finding. Any other error ends the pass.
+func (r *run) handleFailure(ctx context.Context, o *metadata.Object, err error) {
+	kind := kindOf(err)
+	concernsAll := kind == ""
+	if !concernsAll && isTransient(err) { // the version is damaged, or the whole source is down
+		concernsAll = r.Source.checkAlive(ctx) != nil
+	}
+	if concernsAll {
+		r.fail(fmt.Errorf("%q: %w", o.Key, r.Source.Explain(err)))
+		return
+	}
+	r.note(kind, o, err.Error())
 }
 
 // unstorableError says why weedd cannot keep a version.
@@ -201,9 +208,10 @@ type timing struct {
 // sampleSize is for how many versions a pass asks even if it is not thorough, to learn how long that takes.
 const sampleSize = 100
 
-// estimate returns about how long a thorough pass takes that has nothing to copy.
+// estimate returns about how long a thorough pass takes that has nothing to copy. Such a pass lists both sides, and
+// asks the source for each version that the listing does not describe.
 func (t *timing) estimate(parallel int) time.Duration {
-	each := time.Duration(t.asking.Load() / max(1, t.asked.Load()))
-	rounds := divideRoundingUp(t.undescribed.Load(), int64(parallel))
-	return t.listing + each*time.Duration(rounds)
+	timePerVersion := time.Duration(t.asking.Load() / max(1, t.asked.Load()))
+	versionsPerWorker := divideRoundingUp(t.undescribed.Load(), int64(parallel))
+	return t.listing + timePerVersion*time.Duration(versionsPerWorker)
 }
