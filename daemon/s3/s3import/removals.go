@@ -46,16 +46,33 @@ func (s sizes) isMassRemoval(removed amount, listed listingSize) bool {
 	if removed.isMostOf(s.Settled, s.SettledBytes) {
 		return true
 	}
-	lostSincePeak := amount{max(s.Peak-listed.versions, removed.versions), s.PeakBytes - listed.bytes}
-	hasLostMostToMarkers := lostSincePeak.versions+listed.nullMarkers > fewRemovals && lostSincePeak.bytes > s.PeakBytes/2
-	return removed.versions > 0 && (lostSincePeak.isMostOf(s.Peak, s.PeakBytes) || hasLostMostToMarkers)
+	return removed.versions > 0 && s.hasLostMostOfPeak(removed, listed)
 }
 
+// hasLostMostOfPeak reports whether the source lists less than half of the most that the bucket has had.
+func (s sizes) hasLostMostOfPeak(removed amount, listed listingSize) bool {
+	lost := amount{
+		versions: max(s.Peak-listed.versions, removed.versions), // new versions may make up for lost ones
+		bytes:    s.PeakBytes - listed.bytes,
+	}
+	if lost.isMostOf(s.Peak, s.PeakBytes) {
+		return true
+	}
+	// A null marker takes the place of the version that it destroys, so that loss shows only in the bytes.
+	lostWithMarkers := lost.versions + listed.nullMarkers
+	return lostWithMarkers > fewRemovals && lost.bytes > s.PeakBytes/2
+}
+
+// isMostOf reports whether a is more than half of a bucket's versions, or of its bytes. A few versions never are.
 func (a amount) isMostOf(versions, bytes int64) bool {
-	return a.versions > fewRemovals && (a.versions > versions/2 || a.bytes > bytes/2)
+	if a.versions <= fewRemovals {
+		return false
+	}
+	return a.versions > versions/2 || a.bytes > bytes/2
 }
 
-// guardRemovals sets the sizes of a bucket, and IsMassRemoval of its next pass.
+// guardRemovals protects the bucket against a mass removal in its next pass: it sets p.IsMassRemoval, and b.sizes, by
+// which that judges. A new bucket gets no guard. Nor does the first whole pass, if the operator has allowed a removal.
 func (m *Import) guardRemovals(ctx context.Context, b *Bucket, p *Pass) error {
 	isAllowed := m.AllowsMassRemoval && !b.isCopied
 	if isAllowed || b.stored == nil {
@@ -67,28 +84,38 @@ func (m *Import) guardRemovals(ctx context.Context, b *Bucket, p *Pass) error {
 		return err
 	}
 	b.sizes = earlier.sizesWith(b.stored.Usage)
-	p.IsMassRemoval = b.sizes.isMassRemoval
-	hasKept := func(f Findings) bool { return f.Kind == MassRemoval }
-	if slices.ContainsFunc(slices.Concat(b.Findings, earlier.Findings), hasKept) { // only the operator lets those go
-		p.IsMassRemoval = func(removed amount, _ listingSize) bool { return removed.versions > 0 }
+	if hasKeptVersions(b.Findings) || hasKeptVersions(earlier.Findings) { // only the operator lets those go
+		p.IsMassRemoval = removesAnything
+	} else {
+		p.IsMassRemoval = b.sizes.isMassRemoval
 	}
 	return nil
 }
 
+// hasKeptVersions reports whether a pass with these findings has refused a mass removal.
+func hasKeptVersions(found []Findings) bool {
+	return slices.ContainsFunc(found, func(f Findings) bool { return f.Kind == MassRemoval })
+}
+
+func removesAnything(removed amount, _ listingSize) bool { return removed.versions > 0 }
+
 // sizesWith returns the recorded sizes, brought up to date with what the bucket has now.
 func (r record) sizesWith(now metadata.Usage) sizes {
 	size := versionsAndMarkers(now)
-	s := sizes{Peak: max(r.Peak, size), PeakBytes: max(r.PeakBytes, now.Bytes)}
-	if r.IsWhole || r.Settled == 0 {
-		s.Settled, s.SettledBytes = size, now.Bytes
-	} else {
+	s := sizes{
+		Settled: size, SettledBytes: now.Bytes,
+		Peak: max(r.Peak, size), PeakBytes: max(r.PeakBytes, now.Bytes),
+	}
+	// What an interrupted pass has copied must not make a loss look small, so the size from before that pass stays.
+	wasInterrupted := !r.IsWhole
+	if wasInterrupted && r.Settled != 0 {
 		s.Settled, s.SettledBytes = r.Settled, cmp.Or(r.SettledBytes, now.Bytes)
 	}
 	return s
 }
 
-// decideOnKeeping sets areKept if the pass would make a mass removal. A stray may only be unlisted, and more may
-// follow before the listing has ended. So a pass that only counts finds that out.
+// decideOnKeeping sets s.areKept if the pass would make a mass removal. hasEnded says that the source's listing has
+// reached its end.
 func (s *strays) decideOnKeeping(ctx context.Context, hasEnded bool) error {
 	if s.IsMassRemoval == nil || s.areKept {
 		return nil
@@ -97,21 +124,29 @@ func (s *strays) decideOnKeeping(ctx context.Context, hasEnded bool) error {
 	if hasEnded {
 		s.listed = listingSize{soFar.listed(), s.nullMarkers}
 	}
-	atMost := soFar.removed().plus(s.waitingAmount())
+	removedAtWorst := soFar.removed().plus(s.waitingAmount())
 	isListedKnown := hasEnded || s.areCounted
-	if isListedKnown && !s.IsMassRemoval(atMost, s.listed) {
+	isSurelyHarmless := isListedKnown && !s.IsMassRemoval(removedAtWorst, s.listed)
+	if isSurelyHarmless {
 		return nil
 	}
+	return s.decideByTrial(ctx, soFar.removed())
+}
+
+// decideByTrial sets s.areKept by a second pass that only counts. The waiting strays alone do not tell how much this
+// pass would remove: the source may still have some of them, and more may follow.
+func (s *strays) decideByTrial(ctx context.Context, removedSoFar amount) error {
 	trial, err := s.asTrial().Run(ctx)
 	if err != nil {
 		return err
 	}
-	total := trial.removed()
-	if !s.CountOnly { // otherwise the trial has met those too
-		total = total.plus(soFar.removed())
+	removed := trial.removed()
+	if !s.CountOnly { // what this pass has really removed is gone, so the trial has not counted it
+		removed = removed.plus(removedSoFar)
 	}
-	s.areCounted, s.listed = true, listingSize{trial.listed(), trial.nullMarkers}
-	s.areKept = s.IsMassRemoval(total, s.listed)
+	s.listed = listingSize{trial.listed(), trial.nullMarkers}
+	s.areCounted = true
+	s.areKept = s.IsMassRemoval(removed, s.listed)
 	return nil
 }
 

@@ -32,55 +32,78 @@ func (m *Import) readDate(ctx context.Context, b *Bucket) error {
 
 // checkDrained returns nil if the source's empty bucket is known to be the one that was copied.
 func (m *Import) checkDrained(ctx context.Context, b *Bucket) error {
-	if err := m.readDate(ctx, b); err != nil || b.hasSameDate() {
+	if err := m.readDate(ctx, b); err != nil {
 		return err
+	}
+	if b.hasSameDate() {
+		return nil
 	}
 	return errors.New("if the bucket is meant to be empty, delete only its copy, " +
 		"and repeat the import: " + m.commandFor(b, "--abort"))
 }
 
-// checkSame returns errCreatedAnew if only weedd has versions from before the creation of the source's bucket.
-// The date alone proves nothing, since some servers renew it with each change of a setting.
+// checkSame fails if the source's bucket seems to be a new one under the old name. Another date of creation does not
+// prove that, since some servers renew the date with each change of a setting. So the versions decide.
 func (b *Bucket) checkSame(ctx context.Context, source *Source) error {
 	if b.stored == nil || b.hasSameDate() {
 		return nil
 	}
-	isDateKnown := !b.created.IsZero()
-	created := b.created
-	if !isDateKnown {
-		created = b.stored.Created
+	if b.created.IsZero() {
+		return b.checkSameWithoutDate(ctx, source)
 	}
-	created = created.Truncate(time.Second) // some listings have only seconds
+	return b.checkSameDespiteDate(ctx, source)
+}
+
+// checkSameDespiteDate is for a bucket with a new date of creation. It returns errCreatedAnew if only weedd has
+// versions from before that date.
+func (b *Bucket) checkSameDespiteDate(ctx context.Context, source *Source) error {
+	created := b.created.Truncate(time.Second) // some listings have only seconds
 	oldest, err := b.findOldest(ctx, source, created)
 	if err != nil {
 		return err
 	}
-	hasOlderAtSource := !oldest.IsZero() && oldest.Before(created) // no new bucket has such a version
-	switch {
-	case hasOlderAtSource:
+	if isSetAndBefore(oldest, created) { // no new bucket has such a version
 		return nil
-	case isDateKnown:
-		return b.failIfStoredBefore(ctx, created, errCreatedAnew)
 	}
-	// The bucket may be as young as its oldest version. An empty one is left to checkDrained.
+	return b.failIfStoredBefore(ctx, created, errCreatedAnew)
+}
+
+// checkSameWithoutDate is for a source that does not tell when its bucket was created. The bucket may then be as young
+// as its oldest version, so this returns errMayBeAnew if weedd has an older one. An empty bucket passes, and is left to
+// checkDrained.
+func (b *Bucket) checkSameWithoutDate(ctx context.Context, source *Source) error {
+	copyCreated := b.stored.Created.Truncate(time.Second) // some listings have only seconds
+	oldest, err := b.findOldest(ctx, source, copyCreated)
+	if err != nil {
+		return err
+	}
+	if isSetAndBefore(oldest, copyCreated) { // no new bucket has such a version
+		return nil
+	}
 	return b.failIfStoredBefore(ctx, oldest.Truncate(time.Second), errMayBeAnew)
 }
 
-// failIfStoredBefore returns verdict if weedd has a version from before a time.
+func isSetAndBefore(t, limit time.Time) bool { return !t.IsZero() && t.Before(limit) }
+
+// failIfStoredBefore returns the error verdict if weedd's bucket has a version from before limit.
 func (b *Bucket) failIfStoredBefore(ctx context.Context, limit time.Time, verdict error) error {
 	hasOlder := false
-	err := walkStored(ctx, b.stored, func(o *metadata.Object) { hasOlder = hasOlder || o.Modified.Before(limit) })
-	if hasOlder {
+	err := walkStored(ctx, b.stored, func(o *metadata.Object) {
+		if o.Modified.Before(limit) {
+			hasOlder = true
+		}
+	})
+	if hasOlder { // this holds even if the walk was cut short
 		return verdict
 	}
 	return err
 }
 
-// findOldest returns the time of the oldest version at the source, or zero if it lists none. It stops at one from
-// before enough.
-func (b *Bucket) findOldest(ctx context.Context, source *Source, enough time.Time) (oldest time.Time, _ error) {
+// findOldest returns the time of the oldest version at the source, or zero if the source lists none. It stops listing
+// once it has found a time before oldEnough.
+func (b *Bucket) findOldest(ctx context.Context, source *Source, oldEnough time.Time) (oldest time.Time, _ error) {
 	listed := source.list(b.stored.Versioning != metadata.Unversioned, "")
-	for listed.hasMore() && (oldest.IsZero() || !oldest.Before(enough)) {
+	for listed.hasMore() && !isSetAndBefore(oldest, oldEnough) {
 		versions, err := listed.next(ctx)
 		if err != nil {
 			return oldest, err
@@ -94,8 +117,8 @@ func (b *Bucket) findOldest(ctx context.Context, source *Source, enough time.Tim
 	return oldest, nil
 }
 
-// HasLiveBucket reports whether a bucket is pending that the source has not lost. Otherwise it may have lost its users
-// too.
+// HasLiveBucket reports whether the source still has at least one of the pending buckets. A source that has lost them
+// all may have lost its users too.
 func (m *Import) HasLiveBucket() bool {
 	return slices.ContainsFunc(m.Pending(), func(b *Bucket) bool { return !b.isLost })
 }

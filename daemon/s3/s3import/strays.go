@@ -43,6 +43,7 @@ type strays struct {
 	listed              listingSize // of the source's whole listing, once that is known
 }
 
+// add lets a stray wait. Once maxStrays new ones wait, it settles them, to bound the memory.
 func (s *strays) add(ctx context.Context, o *metadata.Object) error {
 	s.waiting[refOf(o)] = *o
 	if len(s.waiting) < s.undecided+maxStrays {
@@ -69,30 +70,33 @@ func (s *strays) forget(o *metadata.Object) {
 	delete(s.replacedBy, refOf(o))
 }
 
-// listedLate takes back a stray that the source has listed after all.
+// listedLate takes back a stray that the source has listed after all. If the stray no longer waits, settle may have
+// counted it as unlisted, and that is undone.
 func (s *strays) listedLate(o *metadata.Object) {
-	wasCountedAsUnlisted := s.isSettled(refOf(o)) && s.unlisted > 0 && !s.named[o.Key]
-	if wasCountedAsUnlisted {
+	wasCounted := s.isSettled(refOf(o)) && !s.named[o.Key] // settle counts no key that the operator has named
+	if wasCounted && s.unlisted > 0 {
 		s.unlisted--
 	}
 	s.forget(o)
 }
 
-// finish settles the last strays, once the listing has reached its end. Those that the source has, but has not listed,
-// become one finding, unless the pass only counts.
+// finish settles the last strays, once the source's listing has ended. It notes one finding for all strays that the
+// source has but has not listed, unless the pass only counts.
 func (s *strays) finish(ctx context.Context) error {
 	const hasEnded = true
-	err := s.settle(ctx, hasEnded)
-	if err == nil && s.unlisted > 0 && !s.CountOnly {
+	if err := s.settle(ctx, hasEnded); err != nil {
+		return err
+	}
+	if s.unlisted > 0 && !s.CountOnly {
 		const noDetail = ""
 		s.noteMany(Unlisted, int64(s.unlisted), &s.example, noDetail)
 	}
-	return err
+	return nil
 }
 
-// settle removes the strays that the source no longer has. A stray that the source still has may have moved: its place
-// in the history has changed, so weedd has got a second copy of it. Until the listing has ended, it is not known which
-// copy the source will list, so such a stray goes on waiting. Afterwards it is removed, if the other copy stays.
+// settle decides about the waiting strays. If removing them would be a mass removal, all stay. Otherwise it removes
+// those that the source has lost, and leaves the others to settlePresent. hasEnded says that the source's listing has
+// reached its end.
 func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 	if len(s.waiting) > 0 && s.BeforeRemoval != nil {
 		if err := s.BeforeRemoval(); err != nil {
@@ -116,36 +120,46 @@ func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 	return ctx.Err()
 }
 
-// settlePresent takes the strays that the source still has, by key. It removes those that have moved, returns those
-// that may have, and counts the others as unlisted.
+// settlePresent decides about the strays that the source still has, which it gets by key. Such a stray may have moved:
+// its place in the history has changed, so weedd has a second copy of it. Only the whole listing shows which copy is
+// right. So such a stray is returned as undecided while the listing goes on, and is removed after the end if its other
+// copy stays. All other strays count as unlisted.
 func (s *strays) settlePresent(
 	ctx context.Context, present map[string][]metadata.Object, hasEnded bool,
 ) (undecided map[versionRef]metadata.Object, _ error) {
 	undecided = map[versionRef]metadata.Object{}
 	for key, versions := range present {
-		copies, err := s.copiesOf(ctx, key, versions)
+		copiesByID, err := s.copiesOf(ctx, key, versions)
 		if err != nil {
 			return nil, err
 		}
 		for _, o := range versions {
-			hasMoved := hasEnded && slices.ContainsFunc(copies[o.SourceID], s.isSettled)
-			mayHaveMoved := !hasEnded && len(copies[o.SourceID]) > 1
+			copies := copiesByID[o.SourceID]
+			hasMoved := hasEnded && slices.ContainsFunc(copies, s.isSettled)
+			mayHaveMoved := !hasEnded && len(copies) > 1
 			switch {
 			case hasMoved:
 				s.start(ctx, &o, func() error { return s.remove(ctx, &o) })
 			case mayHaveMoved && len(undecided) < maxUndecided:
 				undecided[refOf(&o)] = o
-			case !s.named[key]:
-				s.unlisted++
-				s.example = o
+			default:
+				s.countAsUnlisted(o)
 			}
 		}
 	}
 	return undecided, nil
 }
 
-// removeGone asks the source for each stray, and removes those that it has lost. It returns those that it has, by key,
-// once all work that the pass has started is done.
+// countAsUnlisted counts a stray that the source has but has not listed, unless the operator has named its key.
+func (s *strays) countAsUnlisted(o metadata.Object) {
+	if !s.named[o.Key] {
+		s.unlisted++
+		s.example = o
+	}
+}
+
+// removeGone removes the waiting strays that the source has lost, or has replaced by a delete marker. It waits for all
+// work of the pass, and returns the strays that the source still has, by key.
 func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 	var mu sync.Mutex
 	present := map[string][]metadata.Object{}
@@ -154,16 +168,16 @@ func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 			s.start(ctx, &o, func() error { return s.bring(ctx, marker, &o) })
 			continue
 		}
+		if o.Version == metadata.NullVersion {
+			o.SourceID = string(o.Version) // the stored one has no id if it came before the bucket got versioning
+		}
 		s.start(ctx, &o, func() error {
-			switch gone, err := s.isGone(ctx, &o); {
-			case err != nil:
+			gone, err := s.isGone(ctx, &o)
+			if err != nil {
 				return err
-			case gone && s.wasUndeletable(&o):
-				s.note(Failed, &o, "the source has lost it despite its retention in the mode COMPLIANCE; "+
-					"weedd keeps its copy")
-				return nil
-			case gone:
-				return s.remove(ctx, &o)
+			}
+			if gone {
+				return s.removeLost(ctx, &o)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -175,29 +189,31 @@ func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 	return present
 }
 
+// removeLost removes a version that the source has lost. If no client can have deleted it there, weedd keeps its copy.
+func (s *strays) removeLost(ctx context.Context, o *metadata.Object) error {
+	if s.wasUndeletable(o) {
+		s.note(Failed, o, "the source has lost it despite its retention in the mode COMPLIANCE; "+
+			"weedd keeps its copy")
+		return nil
+	}
+	return s.remove(ctx, o)
+}
+
 // wasUndeletable reports whether no client of the source can have deleted a version.
 func (s *strays) wasUndeletable(o *metadata.Object) bool {
 	retention := o.Meta.Lock.Retention
 	return retention.Mode == metadata.Compliance && retention.Until.After(s.Source.client.Now())
 }
 
-// isGone reports whether the source confirms that it has lost a version. It asks by GET, because only a body tells
-// a missing version from a missing bucket, or from a proxy that has lost its server.
+// isGone reports whether the source confirms that it has lost a version.
 func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
-	if o.Version == metadata.NullVersion {
-		o.SourceID = string(o.Version) // the stored one has no id if it came before the bucket got versioning
-	} else if hasID(o) && o.SourceID == "" {
+	if hasID(o) && o.SourceID == "" {
 		// It was restored from a backup, which lacks the source's id, so the source cannot be asked.
 		return false, errStrayStays
 	}
-	err := Repeat(ctx, func() error {
-		firstByte := http.Header{"Range": {"bytes=0-0"}}
-		request := s3client.Request{Method: http.MethodGet, Key: o.Key, Query: versionQuery(o), Header: firstByte}
-		_, err := s.Source.client.Do(ctx, request, nil)
-		return s.Source.outcome(err)
-	})
-	switch kind := kindOf(err); {
-	case err == nil, isMarker(err), s3client.HasCode(err, "InvalidRange"), kind == CustomerKey, kind == Archived:
+	err := s.Source.readFirstByte(ctx, o)
+	switch {
+	case err == nil, provesExistence(err):
 		return false, nil
 	case o.DeleteMarker && s3client.HasCode(err, "NoSuchKey"): // SeaweedFS says so of markers that it has
 		listed, err := s.mayBeListed(ctx, o)
@@ -208,44 +224,67 @@ func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
 	return false, err
 }
 
-// mayBeListed reports whether the source's listing of a key has a version. It also reports true if that is not known:
-// after an error, and if the source began to list a key anew, since the rest of that key's versions are then left out.
+// readFirstByte tries to read a version. It asks by GET, because only the body of a refusal tells a missing version
+// from a missing bucket, or from a proxy that has lost its server.
+func (s *Source) readFirstByte(ctx context.Context, o *metadata.Object) error {
+	return Repeat(ctx, func() error {
+		firstByte := http.Header{"Range": {"bytes=0-0"}}
+		request := s3client.Request{Method: http.MethodGet, Key: o.Key, Query: versionQuery(o), Header: firstByte}
+		_, err := s.client.Do(ctx, request, nil)
+		return s.outcome(err)
+	})
+}
+
+// provesExistence reports whether an error of readFirstByte shows that the source has the version: as a delete marker,
+// as an empty object, encrypted with a client's key, or in an archive.
+func provesExistence(err error) bool {
+	isEmpty := s3client.HasCode(err, "InvalidRange")
+	kind := kindOf(err)
+	return isMarker(err) || isEmpty || kind == CustomerKey || kind == Archived
+}
+
+// mayBeListed reports whether the source's listing of o's key has the version o. In doubt it reports true.
 func (s *strays) mayBeListed(ctx context.Context, o *metadata.Object) (listed bool, _ error) {
 	isWanted := func(v *version) bool { return v.Key == o.Key && v.SourceID == o.SourceID }
-	l := s.Source.list(s.Versioned, o.Key)
-	for l.hasMore() && l.last.Key <= o.Key { // longer keys with this prefix follow
-		versions, err := l.next(ctx)
+	ofKey := s.Source.list(s.Versioned, o.Key)
+	for ofKey.mayHaveMoreOf(o.Key) {
+		versions, err := ofKey.next(ctx)
 		if err != nil {
 			return true, err
 		}
-		if len(l.restarted) > 0 || slices.ContainsFunc(versions, isWanted) {
+		mayLackVersions := len(ofKey.restarted) > 0 // the rest of a key that is listed anew is left out
+		if mayLackVersions || slices.ContainsFunc(versions, isWanted) {
 			listed = true
 		}
 	}
 	return listed, nil
 }
 
-// copiesOf returns the copies that weedd has of some versions of one key, by the source's ids. It leaves out the null
-// version, which is never at two places.
+// copiesOf finds all copies that weedd has of some versions of one key, and returns them by the source's id. It leaves
+// out the null version, which is never at two places.
 func (s *strays) copiesOf(
 	ctx context.Context, key string, versions []metadata.Object,
 ) (map[string][]versionRef, error) {
-	copies := map[string][]versionRef{}
+	isWanted := map[string]bool{} // by the source's id
 	for _, o := range versions {
 		if hasID(&o) {
-			copies[o.SourceID] = nil
+			isWanted[o.SourceID] = true
 		}
 	}
-	aboveAll := &metadata.Object{Key: key, Version: metadata.VersionIDAt(latestPlace, 0)}
-	stored := storedListing{run: s.run, last: aboveAll, more: len(copies) > 0}
+	copies := map[string][]versionRef{}
+	if len(isWanted) == 0 {
+		return copies, nil
+	}
+	startOfKey := &metadata.Object{Key: key, Version: metadata.VersionIDAt(latestPlace, 0)}
+	stored := storedListing{run: s.run, last: startOfKey, more: true}
 	for {
 		o, err := stored.peek(ctx)
 		if o == nil || o.Key != key {
 			return copies, err
 		}
-		stored.page = stored.page[1:]
-		if found, isWanted := copies[o.SourceID]; isWanted {
-			copies[o.SourceID] = append(found, refOf(o))
+		stored.skip()
+		if isWanted[o.SourceID] {
+			copies[o.SourceID] = append(copies[o.SourceID], refOf(o))
 		}
 	}
 }
