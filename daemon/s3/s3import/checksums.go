@@ -55,7 +55,8 @@ var errChecksum = &sourceError{error: errors.New("its bytes do not have the chec
 
 var errReadsDiffer = &sourceError{error: errors.New("two reads of a part differ")}
 
-// expect has the download compute a checksum. If that must have a sum, the download fails with errChecksum for another.
+// expect makes the download compute a checksum while it is read. Unless sum is nil, the download fails with errChecksum
+// if the result is another sum.
 func (d *download) expect(algorithm string, sum []byte) error {
 	d.hash, d.wantedSum = checksum.Algorithm(algorithm).New(), sum
 	return d.verify(nil) // an empty body may never be read
@@ -67,49 +68,62 @@ func (d *download) verify(read []byte) error {
 		return nil
 	}
 	d.hash.Write(read)
-	if d.left == 0 && d.wantedSum != nil && !bytes.Equal(d.hash.Sum(nil), d.wantedSum) {
+	canCompare := d.left == 0 && d.wantedSum != nil
+	if canCompare && !bytes.Equal(d.hash.Sum(nil), d.wantedSum) {
 		return errChecksum
 	}
 	return nil
 }
 
-// dropChecksum takes a checksum from the version that does not fit its bytes. Clients would refuse to download it.
+// dropChecksum removes the version's checksum, because it does not fit the bytes. Clients would refuse such a download.
 func (t *transfer) dropChecksum() {
 	t.Checksum, t.lostChecksum = metadata.Checksum{}, true
 }
 
-// verifyChecksumOfParts drops the version's checksum unless that follows from the bytes of its parts.
+// verifyChecksumOfParts drops the version's checksum unless it follows from the bytes of the parts.
 func (t *transfer) verifyChecksumOfParts(ctx context.Context, parts []part) error {
-	algorithm := checksum.Algorithm(t.Checksum.Algorithm)
-	if algorithm == "" {
+	if t.Checksum.Algorithm == "" {
 		return nil
 	}
-	ofParts := make([]checksum.Part, len(parts))
-	err := forEachPart(ctx, parts, func(ctx context.Context, number int, p *part) error {
-		if p.read.checksum == nil { // an earlier run has stored it without one
-			again, err := t.Source.digest(ctx, &t.Object, p.span, t.Checksum.Algorithm)
-			if err != nil {
-				return err
-			}
-			if again.md5 != p.read.md5 {
-				return errReadsDiffer
-			}
-			p.read = again
-		}
-		ofParts[number-1] = checksum.Part{Sum: p.read.checksum, Size: p.size}
-		return nil
-	})
-	var sum []byte
-	switch {
-	case err != nil:
+	complete := func(ctx context.Context, _ int, p *part) error { return t.completeSums(ctx, p) }
+	if err := forEachPart(ctx, parts, complete); err != nil {
 		return err
-	case t.Checksum.Composite && algorithm.CanCompose():
-		sum = algorithm.Compose(ofParts)
-	case !t.Checksum.Composite && algorithm.CanCombine():
-		sum = algorithm.Combine(ofParts)
 	}
-	if !bytes.Equal(sum, t.Checksum.Sum) {
+	if !bytes.Equal(joinChecksums(t.Checksum, parts), t.Checksum.Sum) {
 		t.dropChecksum()
+	}
+	return nil
+}
+
+// completeSums reads a part again if its checksum is not known, because an earlier run has stored it without one.
+func (t *transfer) completeSums(ctx context.Context, p *part) error {
+	if p.read.checksum != nil {
+		return nil
+	}
+	again, err := t.Source.digest(ctx, &t.Object, p.span, t.Checksum.Algorithm)
+	if err != nil {
+		return err
+	}
+	if again.md5 != p.read.md5 {
+		return errReadsDiffer
+	}
+	p.read = again
+	return nil
+}
+
+// joinChecksums computes a version's checksum from those of its parts, in the same way as the stated one. It returns
+// nil if the algorithm does not offer that way.
+func joinChecksums(stated metadata.Checksum, parts []part) []byte {
+	ofParts := make([]checksum.Part, len(parts))
+	for i, p := range parts {
+		ofParts[i] = checksum.Part{Sum: p.read.checksum, Size: p.size}
+	}
+	algorithm := checksum.Algorithm(stated.Algorithm)
+	switch {
+	case stated.Composite && algorithm.CanCompose():
+		return algorithm.Compose(ofParts)
+	case !stated.Composite && algorithm.CanCombine():
+		return algorithm.Combine(ofParts)
 	}
 	return nil
 }

@@ -23,71 +23,85 @@ const longTransfer = 4 << 20
 
 // isSame reports whether weedd's version is the listed one, leaving aside its tags and lock.
 func (s *Source) isSame(stored, listed *metadata.Object) bool {
-	return compareOrder(stored, listed) == 0 && stored.DeleteMarker == listed.DeleteMarker &&
-		s.hasETag(stored, listed.ETag) && stored.Size == listed.Size && stored.Modified.Equal(listed.Modified)
+	if compareOrder(stored, listed) != 0 || stored.DeleteMarker != listed.DeleteMarker {
+		return false
+	}
+	hasSameBytes := s.hasETag(stored, listed.ETag) && stored.Size == listed.Size
+	return hasSameBytes && stored.Modified.Equal(listed.Modified)
 }
 
-// bring makes weedd's version with the id of v the same as v. stored is that version, or nil.
-func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) (err error) {
-	// Refuse before any bytes are read.
-	if stored != nil && r.Bucket.Import.AddsOnly && !r.Source.isSame(stored, &v.Object) {
+// bring makes weedd's copy of a listed version equal to that version. stored is the copy that weedd has now, or nil.
+func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) error {
+	mustStay := stored != nil && r.Bucket.Import.AddsOnly
+	if mustStay && !r.Source.isSame(stored, &v.Object) { // refuse before any bytes are read
 		return s3error.New(s3error.ImportAddsOnly, "The source has replaced it.")
 	}
 	t := &transfer{run: r, version: v, condition: conditionOn(v, stored)}
 	if v.DeleteMarker {
-		effect := Counts{Copied: 1}
-		if stored != nil && !stored.DeleteMarker {
-			effect.Removed, effect.RemovedBytes = 1, stored.Size
-		}
-		return r.change(ctx, effect, func() error {
-			_, err := r.Bucket.Write(ctx, t.target(), metadata.Content{}, nil)
-			return err
-		})
+		return t.bringMarker(ctx, stored)
 	}
-	t.isDescribed, err = r.describe(ctx, v)
-	if err != nil {
+	return t.bringVersion(ctx, stored)
+}
+
+// bringMarker writes a delete marker. If that replaces a stored version, it counts as a removal too.
+func (t *transfer) bringMarker(ctx context.Context, stored *metadata.Object) error {
+	effect := Counts{Copied: 1}
+	if stored != nil && !stored.DeleteMarker {
+		effect.Removed, effect.RemovedBytes = 1, stored.Size
+	}
+	return t.change(ctx, effect, func() error {
+		_, err := t.Bucket.Write(ctx, t.target(), metadata.Content{}, nil)
+		return err
+	})
+}
+
+// bringVersion copies a version that weedd lacks, replaces one that differs, or only updates its tags and its lock.
+func (t *transfer) bringVersion(ctx context.Context, stored *metadata.Object) (err error) {
+	if t.isDescribed, err = t.describe(ctx, t.version); err != nil {
 		return err
 	}
 	switch {
 	case stored == nil:
 		err = t.copy(ctx)
-	case !r.Source.isSame(stored, &v.Object):
+	case !t.Source.isSame(stored, &t.Object):
 		err = t.replace(ctx, *stored)
-	case t.isDescribed && !haveSameDetails(stored.Meta, v.Meta):
-		updated := v.Object
+	case t.isDescribed && !haveSameDetails(stored.Meta, t.Meta):
+		updated := t.Object
 		updated.ETag = stored.ETag // which may be a disguise
-		err = r.change(ctx, Counts{Updated: 1}, func() error { return r.Bucket.Update(ctx, updated) })
+		err = t.change(ctx, Counts{Updated: 1}, func() error { return t.Bucket.Update(ctx, updated) })
 	}
-	if err == nil {
-		r.noteDetails(v)
+	if err != nil {
+		return err
 	}
-	return err
+	t.noteDetails(t.version)
+	return nil
 }
 
-// replace copies the version over a stored one. It first takes the lock from that, since the metadata replaces no
-// locked one. That is needed for a null version whose place in the history has changed. Its new copy gets the source's
-// lock. If the copy fails, the stored version gets its lock back, since it may stay for good.
+// replace copies the version over a stored one. The metadata refuses to replace a locked version, so the stored one is
+// unlocked first. That case arises for a null version whose place in the history has changed.
 func (t *transfer) replace(ctx context.Context, stored metadata.Object) error {
 	if stored.Meta.Lock == (metadata.Lock{}) {
 		return t.copy(ctx)
 	}
-	update := func(to metadata.Object) error {
-		return t.change(ctx, Counts{}, func() error { return t.Bucket.Update(ctx, to) })
-	}
-	unlocked := stored
-	unlocked.Meta.Lock = metadata.Lock{}
-	if err := update(unlocked); err != nil {
+	if err := t.setLock(ctx, stored, metadata.Lock{}); err != nil {
 		return err
 	}
-	err := t.copy(ctx)
-	if err == nil {
+	copyErr := t.copy(ctx) // the new copy gets the source's lock
+	if copyErr == nil {
 		return nil
 	}
-	return cmp.Or(update(stored), err)
+	relockErr := t.setLock(ctx, stored, stored.Meta.Lock) // the stored version may now stay for good
+	return cmp.Or(relockErr, copyErr)
 }
 
-// conditionOn returns the condition for writing v, so that a slow request or a second run cannot bring older bytes
-// back.
+// setLock changes the lock of a stored version, without counting that as an update.
+func (r *run) setLock(ctx context.Context, stored metadata.Object, lock metadata.Lock) error {
+	stored.Meta.Lock = lock
+	return r.change(ctx, Counts{}, func() error { return r.Bucket.Update(ctx, stored) })
+}
+
+// conditionOn returns the condition for writing v: that weedd still has stored, which may be nil. So a slow request or
+// a second run cannot bring older bytes back. A version with an id needs no condition, since its bytes never change.
 func conditionOn(v *version, stored *metadata.Object) metadata.Condition {
 	switch {
 	case hasID(&v.Object):
@@ -124,22 +138,10 @@ func (t *transfer) target() admincall.ImportedVersion {
 	return admincall.ImportedVersion{Object: t.Object, Condition: t.condition}
 }
 
+// copy stores the version in weedd, counts it, and notes what it has lost on the way.
 func (t *transfer) copy(ctx context.Context) error {
 	t.checkpoint()
-	sum, parts := parseETag(t.ETag)
-	header, err := t.findKey(ctx)
-	switch {
-	case err != nil:
-	case t.CountOnly:
-		t.count(Counts{CopiedBytes: t.Size})
-	case t.customerKey != nil:
-		err = t.copyEncrypted(ctx, header)
-	case parts > 0 || t.Size > metadata.MaxPutSize:
-		err = t.copyParts(ctx, sum, parts)
-	default:
-		err = t.copyWhole(ctx, sum)
-	}
-	if err != nil {
+	if err := t.copyBytes(ctx); err != nil {
 		return err
 	}
 	t.count(Counts{Copied: 1})
@@ -152,13 +154,35 @@ func (t *transfer) copy(ctx context.Context) error {
 	return nil
 }
 
-// parseETag returns the MD5 that an ETag seems to have, or nil, and its number of parts, or 0.
+// copyBytes chooses how the version is copied: encrypted, in parts or whole. A pass that only counts copies nothing.
+func (t *transfer) copyBytes(ctx context.Context) error {
+	ofETag, partCount := parseETag(t.ETag)
+	header, err := t.findKey(ctx)
+	if err != nil {
+		return err
+	}
+	switch {
+	case t.CountOnly:
+		t.count(Counts{CopiedBytes: t.Size})
+		return nil
+	case t.customerKey != nil:
+		return t.copyEncrypted(ctx, header)
+	case partCount > 0 || t.Size > metadata.MaxPutSize:
+		return t.copyParts(ctx, ofETag, partCount)
+	}
+	return t.copyWhole(ctx, ofETag)
+}
+
+// parseETag takes apart an ETag of the form MD5 or MD5-PARTS. sum is nil unless the ETag begins with what looks like
+// an MD5. parts is 0 unless it ends with a valid number of parts.
 func parseETag(etag string) (sum *[md5.Size]byte, parts int) {
 	digits, suffix, _ := strings.Cut(etag, "-")
 	if b, err := hex.DecodeString(digits); err == nil && len(b) == md5.Size {
 		sum = (*[md5.Size]byte)(b)
 	}
-	if n, err := strconv.Atoi(suffix); err == nil && n > 0 && n <= metadata.MaxParts {
+	n, err := strconv.Atoi(suffix)
+	isInRange := 1 <= n && n <= metadata.MaxParts
+	if err == nil && isInRange {
 		parts = n
 	}
 	return sum, parts
@@ -172,18 +196,20 @@ func hasOpaqueETag(header http.Header) bool {
 // errOpaque ends the first attempt of copyWhole before any bytes are sent.
 var errOpaque = errors.New("the ETag is no MD5")
 
-// copyWhole copies the version in one piece. The master stores the bytes only if they have the MD5 that is stated with
-// them. The first attempt states the one in the ETag. If the ETag is no MD5, or the bytes have another MD5 or checksum,
-// copyWhole reads them once to learn their sums, and then again to store them.
+// copyWhole copies the version in one piece. It first relies on the sums that the source states, which needs one read.
+// If those are of no use, it measures the sums itself, which needs two reads. ofETag is the MD5 in the ETag, or nil.
 func (t *transfer) copyWhole(ctx context.Context, ofETag *[md5.Size]byte) error {
 	err := t.copyWithStatedSums(ctx, ofETag)
-	isOpaque := err == errOpaque
-	hasOtherSums := errors.Is(err, errChecksum) || s3error.CodeOf(err) == s3error.BadDigest
-	if !isOpaque && !hasOtherSums {
+	if err == errOpaque {
+		_, err := t.copyWithMeasuredSums(ctx)
 		return err
 	}
-	read, err := t.copyWithMeasuredSums(ctx)
-	if err == nil && !isOpaque && read.md5 != *ofETag {
+	hasOtherSums := errors.Is(err, errChecksum) || s3error.CodeOf(err) == s3error.BadDigest
+	if !hasOtherSums {
+		return err
+	}
+	measured, err := t.copyWithMeasuredSums(ctx)
+	if err == nil && measured.md5 != *ofETag {
 		t.note(OtherETag, &t.Object, "")
 	}
 	return err
@@ -220,6 +246,7 @@ func (t *transfer) copyWithMeasuredSums(ctx context.Context) (sums, error) {
 	return read, t.send(ctx, whole, func(d *download) error { return t.writeWhole(ctx, &read.md5, d) })
 }
 
+// writeWhole stores a download as the version. The master refuses it unless its bytes have the MD5 sum.
 func (t *transfer) writeWhole(ctx context.Context, sum *[md5.Size]byte, d *download) error {
 	if err := t.takeHeader(ctx, d.Header); err != nil {
 		return err
@@ -228,10 +255,13 @@ func (t *transfer) writeWhole(ctx context.Context, sum *[md5.Size]byte, d *downl
 	return err
 }
 
-// takeHeader gives the version the headers, the user metadata and the lock in an answer about all its bytes.
+// takeHeader sets the version's headers, user metadata and lock from the source's answer about the whole version. It
+// also fetches the tags, if the answer says that there are some and they are not known yet.
 func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err error) {
 	tags := t.Meta.Tags
-	if count := header.Get("X-Amz-Tagging-Count"); !t.isDescribed && count != "" && count != "0" {
+	tagCount := header.Get("X-Amz-Tagging-Count")
+	hasTags := tagCount != "" && tagCount != "0"
+	if hasTags && !t.isDescribed {
 		if tags, err = t.readTags(ctx, t.version); err != nil {
 			return err
 		}
@@ -239,7 +269,8 @@ func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err erro
 	return t.setMeta(t.version, header, tags)
 }
 
-// send gives a span of the source's bytes to write, and does so again after a transient failure of either side.
+// send downloads a span of the version, and hands the download to write. It begins anew after a transient failure of
+// either side. A long span first waits for its turn.
 func (t *transfer) send(ctx context.Context, of span, write func(*download) error) error {
 	if of.size >= longTransfer {
 		if err := t.long.Acquire(ctx, 1); err != nil {
@@ -247,23 +278,28 @@ func (t *transfer) send(ctx context.Context, of span, write func(*download) erro
 		}
 		defer t.long.Release(1)
 	}
-	return Repeat(ctx, func() error {
-		d, err := t.Source.read(ctx, &t.Object, of)
-		if err != nil {
-			return err
-		}
-		defer d.Body.Close()
-		if d.Request != nil && !t.isItsKey(t.Source.keyOf(d.Response)) { // an empty part needs no request
-			return errChanged
-		}
-		var sent atomic.Int64
-		d.moved = func(n int64) {
-			sent.Add(n)
-			t.count(Counts{CopiedBytes: n})
-		}
-		if err = write(d); err != nil {
-			t.count(Counts{CopiedBytes: -sent.Load()})
-		}
+	return Repeat(ctx, func() error { return t.sendOnce(ctx, of, write) })
+}
+
+// sendOnce is one attempt of send. It counts the bytes as copied while they move, and takes that back if write fails.
+func (t *transfer) sendOnce(ctx context.Context, of span, write func(*download) error) error {
+	d, err := t.Source.read(ctx, &t.Object, of)
+	if err != nil {
 		return err
-	})
+	}
+	defer d.Body.Close()
+	wasRequested := d.Request != nil // an empty part needs no request
+	if wasRequested && !t.isItsKey(t.Source.keyOf(d.Response)) {
+		return errChanged
+	}
+	var sent atomic.Int64
+	d.moved = func(n int64) {
+		sent.Add(n)
+		t.count(Counts{CopiedBytes: n})
+	}
+	if err := write(d); err != nil {
+		t.count(Counts{CopiedBytes: -sent.Load()})
+		return err
+	}
+	return nil
 }

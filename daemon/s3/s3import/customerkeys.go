@@ -42,17 +42,18 @@ func asksForKey(method string, err error) bool {
 	return method == http.MethodHead || strings.Contains(strings.ToLower(refusal.Message), "encrypt")
 }
 
-// sendWithKeys makes one attempt to read an object. It tries the keys only if the answer without one asks for a key. So
-// the key in the request of a success is needed, whatever the answer says.
+// sendWithKeys makes one attempt to read an object. It asks without a customer key first, and tries the keys only if
+// the object needs one. So if the request of a success has a key, the object is encrypted with that key.
 func (s *Source) sendWithKeys(ctx context.Context, request s3client.Request) (*http.Response, error) {
 	resp, keylessErr := s.client.Send(ctx, request)
 	// MinIO serves a folder's marker without its key.
 	isServedThoughEncrypted := keylessErr == nil && resp.Header[customerkey.OfObject.Algorithm] != nil
-	switch {
-	case isServedThoughEncrypted:
-		resp.Body.Close()
-	case !asksForKey(request.Method, keylessErr):
+	needsKey := isServedThoughEncrypted || asksForKey(request.Method, keylessErr)
+	if !needsKey {
 		return resp, s.outcome(keylessErr)
+	}
+	if isServedThoughEncrypted {
+		resp.Body.Close()
 	}
 	for _, key := range s.customerKeys {
 		resp, err := s.client.Send(ctx, withKey(request, key))
@@ -61,7 +62,7 @@ func (s *Source) sendWithKeys(ctx context.Context, request s3client.Request) (*h
 		}
 	}
 	switch {
-	case request.Method == http.MethodHead && keylessErr != nil: // the caller asks again with a GET
+	case request.Method == http.MethodHead && keylessErr != nil: // the cause is not sure, so the caller tries a GET
 		return nil, s.outcome(keylessErr)
 	case len(s.customerKeys) == 0:
 		return nil, errNoCustomerKey
@@ -92,13 +93,13 @@ func (s *Source) keyOf(resp *http.Response) *customerkey.Key {
 	return nil
 }
 
-// etagOf returns the ETag of an answer as the source lists it. For a folder's marker with a key, MinIO answers with the
-// encrypted ETag, and lists only its end.
+// etagOf returns the ETag of an answer in the form that the source's listing has. The two forms differ for a folder's
+// marker with a customer key: MinIO answers with a long encrypted ETag, and lists only the end of that.
 func (s *Source) etagOf(resp *http.Response) string {
-	const encrypted, listed = 96, 32
+	const encryptedLength, listedLength = 96, 32
 	etag := unquoted(resp.Header.Get("Etag"))
-	if len(etag) == encrypted && s.keyOf(resp) != nil {
-		return etag[encrypted-listed:]
+	if len(etag) == encryptedLength && s.keyOf(resp) != nil {
+		return etag[encryptedLength-listedLength:]
 	}
 	return etag
 }
@@ -111,8 +112,9 @@ func disguised(key *customerkey.Key, etag string) string {
 	return key.Disguise(etag)
 }
 
-// hasETag reports whether weedd's version has an ETag of the source, or its disguise. Without the version's key any
-// ETag may be the disguised one, so the caller's comparison of time and size decides.
+// hasETag reports whether weedd's version has the source's ETag, plain or disguised. A disguise can be checked only
+// with the version's customer key. If that key is unknown, hasETag reports true, and leaves it to the caller to compare
+// time and size.
 func (s *Source) hasETag(stored *metadata.Object, etag string) bool {
 	if stored.ETag == etag {
 		return true
@@ -125,13 +127,13 @@ func (s *Source) hasETag(stored *metadata.Object, etag string) bool {
 	return isKeyUnknown || stored.ETag == disguised(s.customerKeys[i], etag)
 }
 
-// findKey sets t.customerKey if the version needs one, and then returns the headers of the version. It fails if no key
-// fits.
+// findKey asks the source which customer key the version needs, and sets t.customerKey to that key or nil. It returns
+// the headers of the answer, and fails if no key fits. If the operator has given no keys, it asks nothing.
 func (t *transfer) findKey(ctx context.Context) (http.Header, error) {
-	if len(t.Source.customerKeys) == 0 && t.needsCustomerKey {
-		return nil, errNoCustomerKey
-	}
 	if len(t.Source.customerKeys) == 0 {
+		if t.needsCustomerKey {
+			return nil, errNoCustomerKey
+		}
 		return nil, nil
 	}
 	resp, err := t.Source.head(ctx, http.MethodHead, &t.Object)
@@ -142,31 +144,36 @@ func (t *transfer) findKey(ctx context.Context) (http.Header, error) {
 	return resp.Header, nil
 }
 
-// isItsKey reports whether the key of a read, or nil, agrees with findKey. MinIO checks the key of an empty version in
-// a HEAD, but not in a GET.
+// isItsKey reports whether a read has used the customer key that findKey has found. Either key may be nil.
 func (t *transfer) isItsKey(key *customerkey.Key) bool {
-	return key == t.customerKey || t.Size == 0 && key != nil && t.customerKey != nil
+	if key == t.customerKey {
+		return true
+	}
+	// MinIO admits a GET of an empty version with any key, although it checks the key of a HEAD.
+	bothHaveKeys := key != nil && t.customerKey != nil
+	return t.Size == 0 && bothHaveKeys
 }
 
-// copyEncrypted copies a version that has a key of its client. It reads the bytes twice, since their ETag need not be
-// their MD5. The first read also shows whether it is, and so must be disguised.
+// copyEncrypted copies a version that has a customer key. It reads the bytes twice: first to learn their MD5, which the
+// ETag need not be, and then to store them. An ETag that may tell something of the plain bytes is disguised.
 func (t *transfer) copyEncrypted(ctx context.Context, header http.Header) (err error) {
 	if err := t.takeHeader(ctx, header); err != nil {
 		return err
 	}
 	ofETag, count := parseETag(t.ETag)
 	isWhole := count == 0 && t.Size <= metadata.MaxPutSize
-	parts, isRecut := []part{{size: t.Size}}, false
-	if !isWhole {
-		if parts, isRecut, err = t.planParts(ctx, count); err != nil {
-			return err
-		}
+	var parts []part
+	var isRecut bool
+	if isWhole {
+		parts = []part{{size: t.Size}}
+	} else if parts, isRecut, err = t.planParts(ctx, count); err != nil {
+		return err
 	}
 	if err := t.digestEach(ctx, parts); err != nil {
 		return err
 	}
 	target := t.encryptedTarget()
-	if isRecut || isDigestOfPlainBytes(ofETag, parts) {
+	if isRecut || isDigestOfPlainBytes(ofETag, parts) { // with other parts, the ETag cannot be shown to be harmless
 		target.ETag = disguised(t.customerKey, t.ETag)
 	}
 	if isWhole {
@@ -205,6 +212,7 @@ func isDigestOfPlainBytes(ofETag *[md5.Size]byte, parts []part) bool {
 	return ofETag != nil && (*ofETag == parts[0].read.md5 || giveETag(parts, ofETag))
 }
 
+// writeEncryptedWhole stores the version in one piece. It removes the version again if other bytes have arrived.
 func (t *transfer) writeEncryptedWhole(ctx context.Context, target admincall.ImportedVersion, whole *part) error {
 	write := func(stamp customerkey.Stamp, body io.Reader) ([md5.Size]byte, error) {
 		return t.Bucket.Write(ctx, target, metadata.Content{Customer: stamp}, body)
@@ -216,33 +224,46 @@ func (t *transfer) writeEncryptedWhole(ctx context.Context, target admincall.Imp
 	return err
 }
 
-// writeEncryptedParts drops the upload of an earlier run, since nothing shows which plain bytes its parts have.
+// writeEncryptedParts stores the version as an upload in parts. It drops that upload after a failure.
 func (t *transfer) writeEncryptedParts(ctx context.Context, target admincall.ImportedVersion, parts []part) error {
 	target.PartCount = len(parts)
-	u, err := fetch(ctx, func() (*admincall.ImportedUpload, error) {
-		u, err := t.Bucket.Upload(ctx, target)
-		if err != nil || u.KeyCheck == target.KeyCheck {
-			return u, err
-		}
-		if err := u.Abort(ctx); err != nil {
-			return nil, err
-		}
-		return t.Bucket.Upload(ctx, target)
-	})
+	u, err := fetch(ctx, func() (*admincall.ImportedUpload, error) { return t.beginFreshUpload(ctx, target) })
 	if err != nil {
 		return err
 	}
-	err = forEachPart(ctx, parts, func(ctx context.Context, number int, p *part) error {
-		write := func(stamp customerkey.Stamp, body io.Reader) ([md5.Size]byte, error) {
-			return u.WritePart(ctx, number, p.size, metadata.Content{Customer: stamp}, body)
-		}
-		return t.sendEncrypted(ctx, target.KeyCheck, p, write)
-	})
-	if err == nil {
-		return Repeat(ctx, func() error { return u.Complete(ctx) })
+	writePart := func(ctx context.Context, number int, p *part) error {
+		return t.sendEncrypted(ctx, target.KeyCheck, p, partWriter(ctx, u, number, p.size))
 	}
-	_ = u.Abort(ctx) // if this fails, the next pass or the end of the import drops the upload
-	return err
+	if err := forEachPart(ctx, parts, writePart); err != nil {
+		_ = u.Abort(ctx) // if this fails, the next pass or the end of the import drops the upload
+		return err
+	}
+	return Repeat(ctx, func() error { return u.Complete(ctx) })
+}
+
+// beginFreshUpload begins the upload of an encrypted version. It drops an upload that an earlier pass has left,
+// since nothing shows which plain bytes the parts of that one have.
+func (t *transfer) beginFreshUpload(
+	ctx context.Context, target admincall.ImportedVersion,
+) (*admincall.ImportedUpload, error) {
+	u, err := t.Bucket.Upload(ctx, target)
+	if err != nil {
+		return u, err
+	}
+	if u.KeyCheck == target.KeyCheck { // each transfer makes a new check, so this upload is its own
+		return u, nil
+	}
+	if err := u.Abort(ctx); err != nil {
+		return nil, err
+	}
+	return t.Bucket.Upload(ctx, target)
+}
+
+// partWriter returns the writer for one part of an upload.
+func partWriter(ctx context.Context, u *admincall.ImportedUpload, number int, size int64) cipherWriter {
+	return func(stamp customerkey.Stamp, body io.Reader) ([md5.Size]byte, error) {
+		return u.WritePart(ctx, number, size, metadata.Content{Customer: stamp}, body)
+	}
 }
 
 var errDamagedOnTheWay = s3error.New(s3error.BadDigest,
@@ -251,20 +272,23 @@ var errDamagedOnTheWay = s3error.New(s3error.BadDigest,
 // cipherWriter stores cipher text, and returns the MD5 of what has arrived.
 type cipherWriter func(customerkey.Stamp, io.Reader) (arrived [md5.Size]byte, _ error)
 
-// sendEncrypted gives write the cipher text of a part, whose plain bytes must be those of the first read. Each attempt
-// has a new stamp.
+// sendEncrypted reads a part from the source a second time, encrypts it, and gives the cipher text to write. It fails
+// if the plain bytes are not those of the first read, or if the master has got other cipher text than was sent.
 func (t *transfer) sendEncrypted(ctx context.Context, check customerkey.Check, p *part, write cipherWriter) error {
-	return t.send(ctx, p.span, func(d *download) error {
-		d.hash, d.wantedSum = md5.New(), p.read.md5[:]
-		stamp, stream := t.customerKey.NewPart(check)
+	return t.send(ctx, p.span, func(plain *download) error {
+		plain.hash, plain.wantedSum = md5.New(), p.read.md5[:]
+		stamp, stream := t.customerKey.NewPart(check) // each attempt needs a new stamp
+		encrypted := cipher.StreamReader{S: stream, R: plain}
 		sent := md5.New()
-		arrived, err := write(stamp, io.TeeReader(cipher.StreamReader{S: stream, R: d}, sent))
+		arrived, err := write(stamp, io.TeeReader(encrypted, sent))
 		switch {
 		case errors.Is(err, errChecksum):
 			return errReadsDiffer
-		case err == nil && arrived != [md5.Size]byte(sent.Sum(nil)):
+		case err != nil:
+			return err
+		case arrived != [md5.Size]byte(sent.Sum(nil)):
 			return errDamagedOnTheWay
 		}
-		return err
+		return nil
 	})
 }

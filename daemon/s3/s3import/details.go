@@ -18,7 +18,7 @@ import (
 )
 
 // checkRights fails unless the credentials may read the tags and the lock of v. Without those rights, the source's
-// answers would leave them out without an error. It also sets lacksTags.
+// answers would leave them out without an error. It also sets r.lacksTags if the source knows no tags.
 func (r *run) checkRights(ctx context.Context, v *version) error {
 	type need struct{ query, rights string }
 	needs := []need{{"tagging", "s3:GetObjectTagging and s3:GetObjectVersionTagging"}}
@@ -27,12 +27,15 @@ func (r *run) checkRights(ctx context.Context, v *version) error {
 	}
 	for _, need := range needs {
 		err := r.Source.Get(ctx, v.Key, versionQuery(&v.Object, need.query, ""), nil)
-		switch refusal := refusalOf(err); {
+		refusal := refusalOf(err)
+		switch {
 		case refusal.Status == http.StatusForbidden:
 			const lost = "or tags and locks would be lost"
 			return fmt.Errorf("the credentials need %s at the source, %s (%v)", need.rights, lost, err)
 		case refusal.Status == http.StatusNotImplemented, refusal.Code == "NotImplemented":
-			r.lacksTags = r.lacksTags || need.query == "tagging"
+			if need.query == "tagging" {
+				r.lacksTags = true
+			}
 		case err != nil && refusal.Code == "": // the source has not answered
 			return err
 		}
@@ -40,9 +43,9 @@ func (r *run) checkRights(ctx context.Context, v *version) error {
 	return nil
 }
 
-// describe fills v.Meta from the listing, if that has it. Otherwise it asks the source, but only in a thorough pass and
-// for the first sampleSize versions. It reports whether it has filled v.Meta.
-func (r *run) describe(ctx context.Context, v *version) (bool, error) {
+// describe fills v.Meta, from the listing if that has it. Otherwise the source must be asked. A thorough pass does so
+// for each version, and any other pass only for the first sampleSize.
+func (r *run) describe(ctx context.Context, v *version) (isDescribed bool, _ error) {
 	if v.header != nil {
 		tags, err := s3request.ParseTagHeader(v.tags)
 		if err != nil {
@@ -50,21 +53,32 @@ func (r *run) describe(ctx context.Context, v *version) (bool, error) {
 		}
 		return true, r.setMeta(v, v.header, tags)
 	}
-	if r.timing.undescribed.Add(1) > sampleSize && !r.Thorough {
+	undescribed := r.timing.undescribed.Add(1)
+	mustAsk := r.Thorough || undescribed <= sampleSize
+	if !mustAsk {
 		return false, nil
 	}
+	header, tags, err := r.askForDetails(ctx, v)
+	if err != nil {
+		return false, err
+	}
+	return true, r.setMeta(v, header, tags)
+}
+
+// askForDetails gets the headers and the tags of a version from the source, and measures how long that takes.
+func (r *run) askForDetails(ctx context.Context, v *version) (http.Header, []metadata.Pair, error) {
 	began := time.Now()
 	resp, err := r.Source.head(ctx, http.MethodHead, &v.Object)
 	if err != nil {
-		return false, err
+		return nil, nil, err
 	}
 	tags, err := r.readTags(ctx, v) // not each source counts them in a header
 	if err != nil {
-		return false, err
+		return nil, nil, err
 	}
 	r.timing.asked.Add(1)
 	r.timing.asking.Add(int64(time.Since(began)))
-	return true, r.setMeta(v, resp.Header, tags)
+	return resp.Header, tags, nil
 }
 
 func (r *run) readTags(ctx context.Context, v *version) (tags []metadata.Pair, err error) {
@@ -84,18 +98,21 @@ func (r *run) readTags(ctx context.Context, v *version) (tags []metadata.Pair, e
 	return tags, err
 }
 
-// setMeta sets v.Meta from the headers of an answer, and its tags.
+// setMeta fills in all that the headers of an answer and the tags say about a version. It fails with an unstorableError
+// if weedd cannot keep that.
 func (r *run) setMeta(v *version, header http.Header, tags []metadata.Pair) error {
 	v.needsCustomerKey = header.Get(customerkey.OfObject.Algorithm) != ""
 	v.isEncrypted = header.Get(s3request.EncryptionHeader) != ""
-	v.isOpaque = hasOpaqueETag(header) && !strings.Contains(v.ETag, "-")
-	v.Meta, v.otherHeaders = objects.MetaOfAnswer(header), r.Source.otherHeaders(header)
+	hasParts := strings.Contains(v.ETag, "-") // then no client takes the ETag for an MD5
+	v.isOpaque = hasOpaqueETag(header) && !hasParts
+	v.Meta = objects.MetaOfAnswer(header)
+	v.otherHeaders = r.Source.otherHeaders(header)
 	v.Meta.Tags = slices.SortedFunc(slices.Values(tags), compareNames)
-	lock, err := lockOf(header)
+	lock, lockErr := lockOf(header)
 	if r.Locked { // in a bucket without object lock, these headers have no effect
 		v.Meta.Lock = lock
 	}
-	if err := cmp.Or(err, metadata.CheckMeta(v.Meta)); err != nil {
+	if err := cmp.Or(lockErr, metadata.CheckMeta(v.Meta)); err != nil {
 		return unstorableError{err}
 	}
 	return nil

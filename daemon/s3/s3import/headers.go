@@ -15,25 +15,31 @@ var transportHeaders = strings.Fields(`Accept-Ranges Access-Control- Age Connect
 	Content-Range Date Etag Keep-Alive Last-Modified Seaweed- Server Transfer-Encoding Vary Via X-Amz- X-Cache
 	X-Minio-Compressed X-Rgw- X-Seaweed X-Weedd-`)
 
-// otherHeaders names the headers of a version that weedd does not return as the source does.
+// otherHeaders says which headers of a version weedd recodes or drops. It returns "" if all come as they are.
 func (s *Source) otherHeaders(header http.Header) string {
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(header)) {
-		beginsName := func(start string) bool { return strings.HasPrefix(name, start) }
-		isTransport := slices.ContainsFunc(transportHeaders, beginsName)
-		switch isKept := objects.IsMetaHeader(name); {
-		case isKept && isRecoded(name, strings.Join(header[name], ",")):
-			changes = append(changes, name+" is recoded")
-		case !isKept && !isTransport && s.usual[name] == nil:
+		if objects.IsMetaHeader(name) {
+			if isRecoded(name, strings.Join(header[name], ",")) {
+				changes = append(changes, name+" is recoded")
+			}
+		} else if !s.isServerHeader(name) {
 			changes = append(changes, name+" is dropped")
 		}
 	}
 	return strings.Join(changes, ", ")
 }
 
-// isRecoded reports whether weedd stores another value for a header. It turns Latin-1 into UTF-8, and removes
-// aws-chunked.
+// isServerHeader reports whether a header comes from the server or a proxy, and is no property of a version.
+func (s *Source) isServerHeader(name string) bool {
+	beginsName := func(start string) bool { return strings.HasPrefix(name, start) }
+	return slices.ContainsFunc(transportHeaders, beginsName) || s.usual[name] != nil
+}
+
+// isRecoded reports whether weedd stores another value for a header than the source has. weedd turns Latin-1 into
+// UTF-8, and removes aws-chunked.
 func isRecoded(name, value string) bool {
 	isChunked := name == "Content-Encoding" && strings.Contains(strings.ToLower(value), "aws-chunked")
-	return isChunked || strings.ContainsRune(value, utf8.RuneError)
+	isBrokenUTF8 := strings.ContainsRune(value, utf8.RuneError)
+	return isChunked || isBrokenUTF8
 }

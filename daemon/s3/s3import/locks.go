@@ -22,6 +22,7 @@ type Retentions struct {
 	Until    time.Time `json:"until"` // the longest
 }
 
+// note adds the lock of one version to the sums.
 func (s *Locks) note(l metadata.Lock) {
 	if isHeld(l) {
 		s.LegalHolds++
@@ -43,7 +44,7 @@ func (s *Locks) note(l metadata.Lock) {
 	}
 }
 
-// readLocks takes the locks from weedd's versions, unless a pass has seen them.
+// readLocks sums up the locks of weedd's versions in b.Locks, unless a thorough pass has done that already.
 func (b *Bucket) readLocks(ctx context.Context) error {
 	if b.hasLocks || b.stored.Lock == nil {
 		return nil

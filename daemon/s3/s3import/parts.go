@@ -28,8 +28,8 @@ type part struct {
 	read     sums              // of what the master has stored
 }
 
-// copyParts copies the version as an upload, and goes on with one that was interrupted. It completes that only if the
-// MD5s of the stored parts give the ETag, or else are those of another read.
+// copyParts copies the version as an upload in parts, or goes on with an upload that was interrupted. ofETag and count
+// are the MD5 and the number of parts in the version's ETag.
 func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count int) error {
 	whole, err := t.Source.head(ctx, http.MethodHead, &t.Object)
 	if err != nil {
@@ -43,34 +43,47 @@ func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count 
 	if err != nil {
 		return err
 	}
-	if isRecut && t.Checksum.Composite {
+	if isRecut && t.Checksum.Composite { // it fits only the source's parts
 		t.Checksum = metadata.Checksum{}
 	}
+	if err := t.uploadParts(ctx, parts, ofETag); err != nil {
+		return err
+	}
+	isETagOfBytes := ofETag != nil && !hasOpaqueETag(whole.Header)
+	if isRecut {
+		t.note(OtherParts, &t.Object, "")
+	} else if isETagOfBytes && !giveETag(parts, ofETag) {
+		t.note(OtherETag, &t.Object, "")
+	}
+	return nil
+}
+
+// uploadParts begins or resumes the version's upload, and completes it. After a failure the upload stays for the next
+// pass, unless the source has another object now.
+func (t *transfer) uploadParts(ctx context.Context, parts []part, ofETag *[md5.Size]byte) error {
 	t.PartCount = len(parts)
 	u, err := fetch(ctx, func() (*admincall.ImportedUpload, error) { return t.Bucket.Upload(ctx, t.target()) })
 	if err != nil {
 		return err
 	}
 	err = t.fillAndComplete(ctx, u, parts, ofETag)
-	switch {
-	case kindOf(err) == Changed: // the source has another object now, so no later pass would go on with this upload
+	if kindOf(err) == Changed {
 		_ = u.Abort(ctx) // if this fails, the end of the import drops the upload
-	case err != nil:
-	case isRecut:
-		t.note(OtherParts, &t.Object, "")
-	case ofETag != nil && !giveETag(parts, ofETag) && !hasOpaqueETag(whole.Header):
-		t.note(OtherETag, &t.Object, "")
 	}
 	return err
 }
 
-// planParts returns the parts that the version has at the source, or else new ones.
+// planParts returns the parts that the version has at the source. If these are not known, it cuts the version anew, and
+// says so by isRecut.
 func (t *transfer) planParts(ctx context.Context, count int) (parts []part, isRecut bool, err error) {
 	parts, err = t.partsAtSource(ctx, count)
-	if err != nil || parts != nil {
-		return parts, false, err
+	if err != nil {
+		return nil, false, err
 	}
-	return chooseParts(t.Size, count), true, nil
+	if parts == nil {
+		return chooseParts(t.Size, count), true, nil
+	}
+	return parts, false, nil
 }
 
 // fillAndComplete stores the parts, and completes the upload. If the ETag does not confirm their bytes, a second read
@@ -95,7 +108,7 @@ func (t *transfer) fillAndComplete(
 	return Repeat(ctx, func() error { return u.Complete(ctx) })
 }
 
-// bringPart stores a part, unless the upload has it already. Either way it notes its sums.
+// bringPart stores a part, unless the upload has it from an earlier pass. Either way it sets p.read to the part's sums.
 func (t *transfer) bringPart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part) error {
 	if stored, ok := u.Stored[number]; ok && stored.Size == p.size {
 		p.read.md5 = stored.MD5
@@ -114,37 +127,38 @@ func (t *transfer) bringPart(ctx context.Context, u *admincall.ImportedUpload, n
 	return err
 }
 
-// giveETag reports whether the MD5s of the parts give the one in an ETag, which may be nil.
+// giveETag reports whether the MD5s of the parts, hashed together, are ofETag. That is the MD5 in an ETag, or nil.
 func giveETag(parts []part, ofETag *[md5.Size]byte) bool {
 	return ofETag != nil && digestOfParts(parts) == *ofETag
 }
 
-// partsAtSource returns the parts that the version has at the source, or nil if the source does not tell them, or if
-// they do not add up to the version, as when their numbers have gaps.
+// partsAtSource asks the source for each of the version's count parts. It returns nil if the source does not tell them,
+// or if they do not add up to the version, as when their numbers have gaps.
 func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, _ error) {
 	var start int64
-	for method := http.MethodHead; len(parts) < count; {
-		resp, err := t.Source.head(ctx, method, &t.Object, "partNumber", strconv.Itoa(len(parts)+1))
-		switch {
-		case refusalOf(err).Code != "" && !isTransient(err):
+	method := http.MethodHead
+	for len(parts) < count {
+		number := len(parts) + 1
+		resp, err := t.Source.head(ctx, method, &t.Object, "partNumber", strconv.Itoa(number))
+		isRefusedForGood := refusalOf(err).Code != "" && !isTransient(err)
+		if isRefusedForGood {
 			return nil, nil
-		case err != nil:
+		}
+		if err != nil {
 			return nil, err
-		case method == http.MethodHead && count > 1 && resp.ContentLength == t.Size:
-			// SeaweedFS heeds the number only for GET.
+		}
+		size := resp.ContentLength
+		ignoresNumber := count > 1 && size == t.Size
+		if ignoresNumber && method == http.MethodHead { // SeaweedFS heeds the number only for GET
 			method = http.MethodGet
 			continue
-		case resp.ContentLength < 0 || resp.ContentLength > min(metadata.MaxPutSize, t.Size-start):
+		}
+		maxSize := min(metadata.MaxPutSize, t.Size-start)
+		if size < 0 || size > maxSize {
 			return nil, nil
 		}
-		p := part{span: span{start, resp.ContentLength}}
-		sum := checksumOf(resp.Header)
-		fitsVersion := t.Checksum.Algorithm == "" || sum.Algorithm == t.Checksum.Algorithm
-		if !sum.Composite && fitsVersion {
-			p.checksum = sum
-		}
-		parts = append(parts, p)
-		start += p.size
+		parts = append(parts, part{span: span{start, size}, checksum: t.checksumOfPart(resp.Header)})
+		start += size
 	}
 	if start != t.Size {
 		return nil, nil
@@ -152,13 +166,25 @@ func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, 
 	return parts, nil
 }
 
-// chooseParts cuts a version into as many parts as its ETag says, if S3 allows their size. All but the last have one
-// size.
+// checksumOfPart returns the checksum in the source's answer about a part. It returns none if that checksum is of all
+// parts together, or has another algorithm than the version's.
+func (t *transfer) checksumOfPart(header http.Header) metadata.Checksum {
+	sum := checksumOf(header)
+	hasOtherAlgorithm := t.Checksum.Algorithm != "" && sum.Algorithm != t.Checksum.Algorithm
+	if sum.Composite || hasOtherAlgorithm {
+		return metadata.Checksum{}
+	}
+	return sum
+}
+
+// chooseParts cuts a version into count parts, or into more or fewer if they would be too large or too small. All but
+// the last have the same size. An empty version gets one empty part.
 func chooseParts(size int64, count int) (parts []part) {
-	n := max(int64(count), divideRoundingUp(size, chosenPartSize))
-	each := max(metadata.MinPartSize, divideRoundingUp(size, n))
-	for start := int64(0); start < size || len(parts) == 0; start += each {
-		parts = append(parts, part{span: span{start, min(each, size-start)}})
+	fewestParts := divideRoundingUp(size, chosenPartSize)
+	wantedParts := max(int64(count), fewestParts)
+	partSize := max(metadata.MinPartSize, divideRoundingUp(size, wantedParts))
+	for start := int64(0); start < size || len(parts) == 0; start += partSize {
+		parts = append(parts, part{span: span{start, min(partSize, size-start)}})
 	}
 	return parts
 }
@@ -174,7 +200,8 @@ func forEachPart(ctx context.Context, parts []part, do func(ctx context.Context,
 	return group.Wait()
 }
 
-// writePart stores a part, and notes its sums. Its MD5 must be want, unless this is zero.
+// writePart copies a part from the source into the upload, and sets p.read to its sums. The master refuses the part
+// unless it has the MD5 want. A zero want admits any.
 func (t *transfer) writePart(
 	ctx context.Context, u *admincall.ImportedUpload, number int, p *part, want [md5.Size]byte,
 ) error {
@@ -200,7 +227,7 @@ func (t *transfer) verifyPart(ctx context.Context, u *admincall.ImportedUpload, 
 	if second.md5 == p.read.md5 {
 		return nil
 	}
-	if isOutdated := !bytes.Equal(second.checksum, p.checksum.Sum); isOutdated {
+	if !bytes.Equal(second.checksum, p.checksum.Sum) { // the stated checksum is wrong, and would fail the third read
 		p.checksum = metadata.Checksum{}
 	}
 	t.count(Counts{CopiedBytes: -p.size}) // writePart counts these bytes again

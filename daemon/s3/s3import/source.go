@@ -29,7 +29,8 @@ type Source struct {
 	customerKeys []*customerkey.Key // with which its objects may be encrypted
 }
 
-// OpenSource sends no request yet. Without a bucket it is for the list of buckets. The caller must call Close.
+// OpenSource returns a source without sending a request. If o names no bucket, the source stands for the whole server.
+// The caller must call Close.
 func OpenSource(o s3client.Options) (*Source, error) {
 	o.ReadOnly = true
 	client, err := s3client.New(o)
@@ -50,8 +51,8 @@ func (s *Source) Explain(err error) error {
 	return err
 }
 
-// Get reads a document of XML, or into a *[]byte any document. It retries after transient failures. The key is "" for
-// the bucket.
+// Get reads a document about an object, or about the bucket if key is "". It decodes the answer as XML into document,
+// but a *[]byte gets the bytes as they are. It retries after transient failures.
 func (s *Source) Get(ctx context.Context, key string, query url.Values, document any) error {
 	return Repeat(ctx, func() error {
 		err := s.getOnce(ctx, key, query, document)
@@ -62,18 +63,20 @@ func (s *Source) Get(ctx context.Context, key string, query url.Values, document
 	})
 }
 
+// getOnce is one attempt of Get.
 func (s *Source) getOnce(ctx context.Context, key string, query url.Values, document any) error {
 	request := s3client.Request{Method: http.MethodGet, Key: key, Query: query}
-	raw, ok := document.(*[]byte)
-	if !ok {
+	raw, wantsBytes := document.(*[]byte)
+	if !wantsBytes {
 		_, err := s.client.Do(ctx, request, document)
 		return s.outcome(err)
 	}
 	resp, err := s.client.Send(ctx, request)
-	if err == nil {
-		defer resp.Body.Close()
-		*raw, err = io.ReadAll(io.LimitReader(resp.Body, maxSetting))
+	if err != nil {
+		return s.outcome(err)
 	}
+	defer resp.Body.Close()
+	*raw, err = io.ReadAll(io.LimitReader(resp.Body, maxSetting))
 	return s.outcome(err)
 }
 
@@ -98,20 +101,11 @@ func AskAdmin(ctx context.Context, server s3client.Options, call string, query u
 	return answer, err
 }
 
-// identify fails if the bucket is weedd's own copy, which the import would find complete. finished is when that copy
-// was, or zero. A source that refuses to say passes. It also sets usual.
+// identify fails if the source's address leads to weedd's own copy of the bucket, which an import would find complete.
+// finished is when that copy was finished, or zero. The headers in s.usual tell, so identify reads them first.
 func (s *Source) identify(ctx context.Context, finished time.Time) error {
-	if _, err := s.document(ctx, "versioning"); err != nil { // only the answer to a GET can name the region
-		return fmt.Errorf("read its versioning: %w", s.Explain(err))
-	}
-	resp, err := s.Send(ctx, s3client.Request{Method: http.MethodHead})
-	if isTransient(err) {
+	if err := s.readUsualHeaders(ctx); err != nil {
 		return err
-	}
-	s.usual = refusalOf(err).Header
-	if err == nil {
-		resp.Body.Close()
-		s.usual = resp.Header
 	}
 	switch {
 	case s.usual.Get("X-Weedd-Importing") != "":
@@ -124,15 +118,35 @@ func (s *Source) identify(ctx context.Context, finished time.Time) error {
 	return nil
 }
 
-// checkAlive is called after a version could not be read. It tells a source that is down from one that has damaged
-// versions.
+// readUsualHeaders sets s.usual to the headers of the source's answer to a HEAD of the bucket. A refusal serves too.
+func (s *Source) readUsualHeaders(ctx context.Context) error {
+	// A GET comes first, since the client learns the bucket's region only from the answer to a GET.
+	if _, err := s.document(ctx, "versioning"); err != nil {
+		return fmt.Errorf("read its versioning: %w", s.Explain(err))
+	}
+	resp, err := s.Send(ctx, s3client.Request{Method: http.MethodHead})
+	switch {
+	case err == nil:
+		resp.Body.Close()
+		s.usual = resp.Header
+	case isTransient(err):
+		return err
+	default:
+		s.usual = refusalOf(err).Header
+	}
+	return nil
+}
+
+// checkAlive is called after a version could not be read, and returns an error if the whole source is down. If the
+// source answers, that version must be damaged, which checkAlive notes in s.hasDamage.
 func (s *Source) checkAlive(ctx context.Context) error {
 	err := s.Get(ctx, "", url.Values{"list-type": {"2"}, "max-keys": {"1"}}, nil)
 	s.hasDamage.Store(err == nil)
 	return err
 }
 
-// ofVersion marks an error in reading a version, once the source is known to have damaged ones.
+// ofVersion takes an error in reading a version. If the source is known to have damaged versions, it marks a transient
+// error as likelyDamage, so that Repeat soon gives up.
 func (s *Source) ofVersion(err error) error {
 	if isTransient(err) && s.hasDamage.Load() {
 		return likelyDamage{err}
@@ -163,16 +177,18 @@ func (e *sourceError) Unwrap() error { return e.error }
 
 var errChanged = &sourceError{error: errors.New("the source now has another object than it has listed")}
 
-// outcome returns the error of a request as a *sourceError. For nil it notes that the source has answered.
+// outcome wraps the error of a request in a *sourceError, which says whether a retry may help. After a success it notes
+// that the source has answered, and returns nil.
 func (s *Source) outcome(err error) error {
 	if err == nil {
 		s.answered.Store(true)
 		return nil
 	}
 	if refusal, ok := errors.AsType[*s3client.Refusal](err); ok {
-		return &sourceError{err, refusal.MayPass()}
+		return &sourceError{error: err, isTransient: refusal.MayPass()}
 	}
-	return &sourceError{err, s.answered.Load() && !errors.Is(err, s3client.ErrNotS3)}
+	isRightAddress := s.answered.Load() && !errors.Is(err, s3client.ErrNotS3)
+	return &sourceError{error: err, isTransient: isRightAddress}
 }
 
 // refusalOf returns the source's refusal, or an empty one for any other error.
@@ -194,7 +210,7 @@ func isMarker(err error) bool {
 	return refusal.Header.Get("X-Amz-Delete-Marker") == "true" || refusal.Code == "MethodNotAllowed"
 }
 
-// kind returns the finding for a version that could not be read, or "" if no other can be read either.
+// kind returns the finding for a version that could not be read. It returns "" if the error concerns all versions.
 func (e *sourceError) kind() Kind {
 	refusal := refusalOf(e)
 	switch refusal.Code {

@@ -13,8 +13,9 @@ import (
 	"weedd/daemon/s3/targets/s3client"
 )
 
-// open asks for a version, with further names and values for the query. It fails with errChanged unless the answer is
-// about the version as it was listed. So all answers for one version fit together. The caller closes the body.
+// open asks for a version, and fails with errChanged unless the answer is about that version as it was listed. So all
+// answers for one version fit together. query has the names and values of further parameters. The caller closes the
+// body.
 func (s *Source) open(
 	ctx context.Context, method string, o *metadata.Object, header http.Header, query ...string,
 ) (*http.Response, error) {
@@ -23,20 +24,29 @@ func (s *Source) open(
 	if err != nil {
 		return nil, s.ofVersion(err)
 	}
-	modified, dateErr := http.ParseTime(resp.Header.Get("Last-Modified"))
-	isRewritten := !hasID(o) && dateErr == nil && modified.Sub(o.Modified).Abs() >= time.Second
-	if isRewritten || s.etagOf(resp) != o.ETag {
+	if isRewritten(o, resp.Header) || s.etagOf(resp) != o.ETag {
 		resp.Body.Close()
 		return nil, errChanged
 	}
 	return resp, nil
 }
 
+// isRewritten reports whether the time in an answer shows that the source has written an object anew since it was
+// listed. A version with an id is never written anew.
+func isRewritten(listed *metadata.Object, answer http.Header) bool {
+	modified, err := http.ParseTime(answer.Get("Last-Modified"))
+	if err != nil || hasID(listed) {
+		return false
+	}
+	return modified.Sub(listed.Modified).Abs() >= time.Second // a header has only whole seconds
+}
+
 func unquoted(etag string) string { return strings.Trim(etag, `"`) }
 
 var withChecksum = http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
 
-// head returns the answer about a version, without a body. It retries after transient failures.
+// head returns the source's answer about a version, with its body closed. It retries after transient failures. If a
+// HEAD is refused, it asks again by GET, to learn why.
 func (s *Source) head(ctx context.Context, method string, o *metadata.Object, query ...string) (*http.Response, error) {
 	resp, err := fetch(ctx, func() (*http.Response, error) { return s.open(ctx, method, o, withChecksum, query...) })
 	if lacksCode(method, err) {
@@ -48,12 +58,14 @@ func (s *Source) head(ctx context.Context, method string, o *metadata.Object, qu
 	return resp, err
 }
 
-// lacksCode reports whether err is a lasting refusal of a HEAD. Only a body has the code of the error.
+// lacksCode reports whether the source has refused a HEAD for good. Such an answer has no body, and so no error code.
 func lacksCode(method string, err error) bool {
-	return method == http.MethodHead && refusalOf(err).Status != 0 && !isTransient(err)
+	isRefusedForGood := refusalOf(err).Status != 0 && !isTransient(err)
+	return method == http.MethodHead && isRefusedForGood
 }
 
-// current returns the object that the source serves for a key, or nil if it has none, and the headers of that answer.
+// current returns the object that the source serves for a key, and the headers of that answer. The object is nil if the
+// key is missing or deleted. If a HEAD is refused, current asks again by GET, to learn why.
 func (s *Source) current(ctx context.Context, method, key string) (*metadata.Object, http.Header, error) {
 	request := s3client.Request{Method: method, Key: key}
 	resp, err := fetch(ctx, func() (*http.Response, error) { return s.sendWithKeys(ctx, request) })
@@ -74,20 +86,22 @@ func (s *Source) current(ctx context.Context, method, key string) (*metadata.Obj
 // span is some bytes of a version.
 type span struct{ start, size int64 }
 
-// read opens a span of a version.
+// read opens a span of a version. The caller closes the body.
 func (s *Source) read(ctx context.Context, o *metadata.Object, of span) (*download, error) {
-	header := withChecksum
-	if of.size < o.Size {
-		header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", of.start, of.start+of.size-1)}}
-	}
 	if of.size == 0 && o.Size > 0 { // an empty part, which no range can name
 		return &download{Response: &http.Response{Body: http.NoBody}}, nil
+	}
+	header := withChecksum
+	if of.size < o.Size {
+		lastByte := of.start + of.size - 1
+		header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", of.start, lastByte)}}
 	}
 	resp, err := s.open(ctx, http.MethodGet, o, header)
 	if err != nil {
 		return nil, err
 	}
-	if resp.ContentLength >= 0 && resp.ContentLength != of.size {
+	statesLength := resp.ContentLength >= 0
+	if statesLength && resp.ContentLength != of.size {
 		resp.Body.Close()
 		err := fmt.Errorf("the source sends %d bytes in place of %d", resp.ContentLength, of.size)
 		return nil, &sourceError{error: err}
@@ -120,6 +134,8 @@ type download struct {
 	wantedSum []byte
 }
 
+// Read reads from the body, reports the progress, and verifies the checksum with the last bytes. A body that breaks off
+// gives a transient error of the source.
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.Body.Read(p)
 	d.left -= int64(n)
@@ -133,7 +149,7 @@ func (d *download) Read(p []byte) (int, error) {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil && err != io.EOF {
-		err = d.source.ofVersion(&sourceError{err, true})
+		err = d.source.ofVersion(&sourceError{error: err, isTransient: true})
 	}
 	return n, err
 }
