@@ -103,19 +103,24 @@ func (s *settings) read(ctx context.Context, source *Source, server s3client.Opt
 // readOne takes a setting, or notes why it does not come. It fails only if the import cannot go on.
 func (s *settings) readOne(ctx context.Context, source *Source, setting sourceSetting) error {
 	document, err := source.document(ctx, setting.query)
-	if err != nil {
-		refusal := refusalOf(err)
-		isRefusedForGood := refusal.Status != 0 && !refusal.MayPass()
-		if setting.essential || !isRefusedForGood {
-			return source.Explain(err)
-		}
+	refusal := refusalOf(err)
+	isRefusedForGood := refusal.Status != 0 && !refusal.MayPass()
+	switch {
+	case isRefusedForGood && !setting.essential:
 		s.leaveOut(setting, "The source refuses to show it ("+err.Error()+").")
 		return nil
-	}
-	if document == nil {
+	case err != nil:
+		return source.Explain(err)
+	case document == nil: // the bucket lacks this setting
 		return nil
 	}
-	switch comes, err := setting.take(s, document); {
+	return s.takeDocument(setting, document)
+}
+
+// takeDocument takes a setting from its document, or notes why it does not come. It fails only for an essential one.
+func (s *settings) takeDocument(setting sourceSetting, document []byte) error {
+	comes, err := setting.take(s, document)
+	switch {
 	case err != nil && setting.essential:
 		return err
 	case err != nil:
@@ -171,7 +176,7 @@ func isBlank(document []byte) bool {
 	decoder := xml.NewDecoder(bytes.NewReader(document))
 	for {
 		token, err := decoder.Token()
-		if err != nil {
+		if err != nil { // the end, or broken XML, which the setting's parser is to refuse
 			_, isBroken := errors.AsType[*xml.SyntaxError](err)
 			return !isBroken
 		}
@@ -184,7 +189,7 @@ func isBlank(document []byte) bool {
 	}
 }
 
-// whole returns the take of a setting that comes only if the gateway would accept all of its document.
+// whole returns the taker for a setting that comes only if weedd's gateway would accept all of its document.
 func whole(setting buckets.Setting, take func(*settings, metadata.UpdateBucket) error) taker {
 	return func(s *settings, document []byte) (bool, error) {
 		change, err := setting.Parse(document, &s.Bucket)
@@ -195,12 +200,13 @@ func whole(setting buckets.Setting, take func(*settings, metadata.UpdateBucket) 
 	}
 }
 
-// leave returns the take of a setting that never comes.
+// leave returns the taker for a setting that never comes. The report gives the advice instead.
 func leave(advice string) taker {
 	return func(*settings, []byte) (bool, error) { return false, sentence(advice) }
 }
 
-func (s *settings) takeVersioning(document []byte) (bool, error) {
+// takeVersioning takes the state of versioning, and notes further options that weedd lacks.
+func (s *settings) takeVersioning(document []byte) (comes bool, _ error) {
 	var d struct {
 		XMLName xml.Name `xml:"VersioningConfiguration"`
 		Status  metadata.Versioning
@@ -218,13 +224,17 @@ func (s *settings) takeVersioning(document []byte) (bool, error) {
 	return true, nil
 }
 
-func (s *settings) takeLock(document []byte) (bool, error) {
+// takeLock takes object lock, which implies versioning. It leaves out a default retention that weedd refuses.
+func (s *settings) takeLock(document []byte) (comes bool, _ error) {
 	var d struct {
 		XMLName           xml.Name `xml:"ObjectLockConfiguration"`
 		ObjectLockEnabled string
 	}
-	if err := xml.Unmarshal(document, &d); err != nil || d.ObjectLockEnabled != "Enabled" {
+	if err := xml.Unmarshal(document, &d); err != nil {
 		return false, err
+	}
+	if d.ObjectLockEnabled != "Enabled" {
+		return false, nil
 	}
 	change, err := buckets.Lock.Parse(document, &s.Bucket)
 	if err != nil {
@@ -235,32 +245,71 @@ func (s *settings) takeLock(document []byte) (bool, error) {
 	return true, nil
 }
 
-func (s *settings) takeACL(document []byte) (bool, error) {
+// takeACL takes the ACL public-read, if the other settings allow it. A private ACL needs nothing, and no other comes.
+func (s *settings) takeACL(document []byte) (comes bool, _ error) {
+	acl, err := parseACL(document)
+	if err != nil {
+		return false, err
+	}
+	switch {
+	case acl == rights.Private:
+		return false, nil
+	case s.lacksGuard:
+		s.note("The ACL %s does not come, because a setting that restricts access does not.", acl)
+	case acl != rights.PublicRead: // the other ACLs admit different people at different stores
+		s.note("The ACL %s does not come. "+
+			"If you want it, set it after the import: weedd s3 bucket set %s --acl %[1]s", acl, s.Name)
+	case s.Ownership.Check(acl) == nil: // the ownership may turn ACLs off
+		s.ACL = acl
+	}
+	return s.ACL != rights.Private, nil
+}
+
+// parseACL returns the canned ACL that a document of the source stands for.
+func parseACL(document []byte) (rights.ACL, error) {
 	var d struct {
 		Owner    string   `xml:"Owner>ID"`
 		Grantees []string `xml:"AccessControlList>Grant>Grantee>ID"`
 	}
 	if err := xml.Unmarshal(document, &d); err != nil {
-		return false, err
+		return rights.Private, err
 	}
-	owner := cmp.Or(d.Owner, cmp.Or(d.Grantees...)) // Garage names none
+	firstGrantee := cmp.Or(d.Grantees...)
+	owner := cmp.Or(d.Owner, firstGrantee) // Garage names no owner
 	change, err := buckets.ACL.Parse(document, &metadata.Bucket{Owner: owner})
-	switch {
-	case err != nil || *change.ACL == rights.Private:
-		return false, err
-	case s.lacksGuard:
-		s.note("The ACL %s does not come, because a setting that restricts access does not.", *change.ACL)
-	case *change.ACL != rights.PublicRead: // the other ACLs admit different people at different stores
-		s.note("The ACL %s does not come. "+
-			"If you want it, set it after the import: weedd s3 bucket set %s --acl %[1]s", *change.ACL, s.Name)
-	case s.Ownership.Check(*change.ACL) == nil:
-		s.ACL = *change.ACL
+	if err != nil {
+		return rights.Private, err
 	}
-	return s.ACL != rights.Private, nil
+	return *change.ACL, nil
 }
 
-// takeLifecycle takes each rule wholly, or not at all. Here, fewer rules never delete more.
-func (s *settings) takeLifecycle(document []byte) (bool, error) {
+// takeLifecycle takes the rules that weedd supports wholly. Leaving out a rule is safe, since fewer rules never delete
+// more in weedd.
+func (s *settings) takeLifecycle(document []byte) (comes bool, _ error) {
+	rules, err := s.supportedRules(document)
+	if err != nil {
+		return false, err
+	}
+	hasFilter := func(r s3rules.LifecycleRule) bool { return !r.WithoutFilter }
+	if slices.ContainsFunc(rules, hasFilter) { // a bucket cannot mix rules with and without a filter
+		for i := range rules {
+			rules[i].WithoutFilter = false
+		}
+	}
+	if err := s3rules.CheckLifecycle(rules); err != nil {
+		return false, err
+	}
+	if len(rules) == 0 {
+		return false, nil
+	}
+	s.Lifecycle = rules
+	s.noteRoutine("The rules rest until the import is finished. " +
+		"Then they count from the times that the objects had at the source.")
+	return true, nil
+}
+
+// supportedRules parses each lifecycle rule by itself. It returns those that can come, and notes the others.
+func (s *settings) supportedRules(document []byte) (rules []s3rules.LifecycleRule, _ error) {
 	var d struct {
 		XMLName xml.Name `xml:"LifecycleConfiguration"`
 		Rule    []struct {
@@ -270,42 +319,30 @@ func (s *settings) takeLifecycle(document []byte) (bool, error) {
 		}
 	}
 	if err := xml.Unmarshal(document, &d); err != nil {
-		return false, err
+		return nil, err
 	}
 	overruled, err := lifecycle.FindOverruled(document)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	var rules []s3rules.LifecycleRule
 	for i, r := range d.Rule {
-		if r.Filter == nil && r.Prefix == nil { // Garage leaves out an empty one
+		if r.Filter == nil && r.Prefix == nil { // Garage leaves out an empty filter
 			r.Text += "<Filter/>"
 		}
 		alone := "<LifecycleConfiguration><Rule>" + r.Text + "</Rule></LifecycleConfiguration>"
 		parsed, err := lifecycle.Parse([]byte(alone))
-		if s.isMinIO {
-			err = cmp.Or(err, overruled[i])
+		if err == nil && s.isMinIO {
+			err = overruled[i] // at MinIO, an earlier rule may keep what this one would delete here
 		}
 		if err != nil {
 			s.note("No part of this rule comes. %s The rule: %s", reason(err), r.Text)
 			continue
 		}
-		parsed[0].ID = cmp.Or(r.ID, fmt.Sprint("imported-", i+1))
-		rules = append(rules, parsed[0])
+		rule := parsed[0]
+		rule.ID = cmp.Or(r.ID, fmt.Sprint("imported-", i+1))
+		rules = append(rules, rule)
 	}
-	hasFilter := func(r s3rules.LifecycleRule) bool { return !r.WithoutFilter }
-	if slices.ContainsFunc(rules, hasFilter) { // a bucket cannot mix both forms
-		for i := range rules {
-			rules[i].WithoutFilter = false
-		}
-	}
-	if err := s3rules.CheckLifecycle(rules); err != nil || len(rules) == 0 {
-		return false, err
-	}
-	s.Lifecycle = rules
-	s.noteRoutine("The rules rest until the import is finished. " +
-		"Then they count from the times that the objects had at the source.")
-	return true, nil
+	return rules, nil
 }
 
 func (s *settings) takeBlock(change metadata.UpdateBucket) error {
@@ -314,24 +351,28 @@ func (s *settings) takeBlock(change metadata.UpdateBucket) error {
 }
 
 func (s *settings) takeOwnership(change metadata.UpdateBucket) error {
-	return setUnless(change.Ownership.Check(rights.Private), &s.Ownership, change.Ownership)
+	if err := change.Ownership.Check(rights.Private); err != nil {
+		return err
+	}
+	s.Ownership = *change.Ownership
+	return nil
 }
 
 func (s *settings) takeCORS(change metadata.UpdateBucket) error {
-	return setUnless(s3rules.CheckCORS(*change.CORS), &s.CORS, change.CORS)
+	if err := s3rules.CheckCORS(*change.CORS); err != nil {
+		return err
+	}
+	s.CORS = *change.CORS
+	return nil
 }
 
 func (s *settings) takeTags(change metadata.UpdateBucket) error {
 	slices.SortFunc(*change.Tags, compareNames)
-	return setUnless(s3rules.CheckTags(*change.Tags, s3rules.MaxBucketTags), &s.Tags, change.Tags)
-}
-
-// setUnless takes a value unless the metadata would refuse it.
-func setUnless[T any](refusal error, to, from *T) error {
-	if refusal == nil {
-		*to = *from
+	if err := s3rules.CheckTags(*change.Tags, s3rules.MaxBucketTags); err != nil {
+		return err
 	}
-	return refusal
+	s.Tags = *change.Tags
+	return nil
 }
 
 func (s *settings) takeWebsite(change metadata.UpdateBucket) error {
@@ -343,9 +384,10 @@ func (s *settings) takeWebsite(change metadata.UpdateBucket) error {
 	return nil
 }
 
-func (s *settings) takeEncryption(document []byte) (bool, error) {
+// takeEncryption takes the bucket's default encryption. If weedd's encryption is off, it warns instead.
+func (s *settings) takeEncryption(document []byte) (comes bool, _ error) {
 	marked := s.Bucket
-	marked.LikeMinIO = s.isMinIO // so aws:kms stands for the store's key
+	marked.LikeMinIO = s.isMinIO // with this mark, the parser lets aws:kms stand for the store's key
 	change, err := buckets.Encryption.Parse(document, &marked)
 	if err != nil && s.ActiveKey.IsZero() {
 		s.note("The source encrypts this bucket, but weedd would store it unencrypted. "+
@@ -359,13 +401,14 @@ func (s *settings) takeEncryption(document []byte) (bool, error) {
 	return true, nil
 }
 
-// updateOf returns the change that gives b these settings. It leaves alone what only admins of weedd set.
+// updateOf returns the change that gives weedd's bucket b the source's settings, and whether b needs it. The settings
+// that belong to weedd's admins stay as they are in b.
 func (s *settings) updateOf(b *metadata.Bucket) (change metadata.UpdateBucket, differs bool) {
 	wanted := s.Bucket
 	wanted.Owner, wanted.Grants, wanted.Quota = b.Owner, b.Grants, b.Quota
 	wanted.Replica, wanted.Notifications = b.Replica, b.Notifications
 	wanted.LikeMinIO, wanted.Expect = b.LikeMinIO, b.Expect
-	if !b.LikeMinIO { // a master may be too old for this setting
+	if !b.LikeMinIO { // then a master may be too old for NamedOriginsOnly
 		wanted.NamedOriginsOnly = b.NamedOriginsOnly
 	}
 	change = *b.UpdateTo(wanted)

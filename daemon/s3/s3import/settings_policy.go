@@ -15,16 +15,16 @@ import (
 )
 
 // takePolicy takes each statement wholly, or not at all. If a denial cannot come, no allowance does.
-func (s *settings) takePolicy(document []byte) (bool, error) {
+func (s *settings) takePolicy(document []byte) (comes bool, _ error) {
 	statements, err := statementsOf(document)
 	if err != nil {
 		return false, err
 	}
-	isForVisitors := false
+	isForVisitors := false // the statements must be limited to anonymous requests
 	if s.isMinIO {
 		statements, isForVisitors = s.readAsMinIO(statements)
 	}
-	s.publicLeft = countPublic(statements)
+	s.publicLeft = countPublic(statements) // until the policy has surely come
 	taken := s.takeStatements(statements)
 	if len(taken.all) == 0 {
 		return false, nil
@@ -34,30 +34,46 @@ func (s *settings) takePolicy(document []byte) (bool, error) {
 			return false, err
 		}
 	}
-	if isForVisitors || len(taken.all) < len(statements) {
+	hasChanged := isForVisitors || len(taken.all) < len(statements)
+	if hasChanged {
 		document = policyOf(taken.all...)
 	}
-	if _, err := policy.Parse(s.Name, string(document)); err != nil {
+	if err := s.setPolicy(document); err != nil {
 		return false, err
 	}
-	if len(document) > policy.MaxSize {
-		return false, sentence(fmt.Sprintf("It has %d bytes; the limit is %d.", len(document), policy.MaxSize))
-	}
-	s.Policy = string(document)
 	s.publicLeft -= countPublic(taken.all)
 	s.noteNewAccess(taken.hasAllowance(), isForVisitors)
 	return true, nil
 }
 
-// readAsMinIO returns the statements that give visitors what these do at MinIO, and notes what they lose. Unless it
-// returns the originals, the result needs forVisitors.
+// setPolicy makes a document the bucket's policy, unless weedd would refuse it.
+func (s *settings) setPolicy(document []byte) error {
+	if _, err := policy.Parse(s.Name, string(document)); err != nil {
+		return err
+	}
+	if len(document) > policy.MaxSize {
+		return sentence(fmt.Sprintf("It has %d bytes; the limit is %d.", len(document), policy.MaxSize))
+	}
+	s.Policy = string(document)
+	return nil
+}
+
+// readAsMinIO returns statements that give visitors what the originals give them at MinIO, and notes what visitors
+// lose. These are the originals themselves if they may stay. Otherwise they are a translation, and isForVisitors says
+// that the caller must limit it to anonymous requests.
+//
+// A policy may stay if it only allows, treats all callers alike, and gives no more here than at MinIO. A key then gains
+// only what it could have by not signing. Such a policy gets no limit, because "mc anonymous set none" reports success
+// without removing a statement that has a condition.
 func (s *settings) readAsMinIO(originals []json.RawMessage) (_ []json.RawMessage, isForVisitors bool) {
 	visitors := miniopolicy.ForVisitors(s.Name, originals)
-	s.losses = visitors.Losses(s.Lock != nil)
-	for _, loss := range s.losses { // the check of access has only the first few of all buckets
+	hasLock := s.Lock != nil
+	s.losses = visitors.Losses(hasLock)
+	for _, loss := range s.losses { // each gets a note, since the check of access shows only the first few
 		s.noteRoutine("Visitors lose a right: " + strings.TrimSuffix(loss, ".") + ".")
 	}
-	if !visitors.MayStay || slices.ContainsFunc(originals, isAboutCaller) {
+	needsTranslation := !visitors.MayStay || slices.ContainsFunc(originals, isAboutCaller)
+	if needsTranslation {
 		return visitors.Statements, true
 	}
 	if s.Versioning != metadata.Unversioned && len(visitors.Lacking) > 0 {
@@ -118,7 +134,7 @@ func countPublic(statements []json.RawMessage) (n int) {
 	return n
 }
 
-// effectOnEverybody returns "" for a statement that concerns only named users.
+// effectOnEverybody returns the Effect of a statement whose principal is "*". For any other statement it returns "".
 func effectOnEverybody(statement json.RawMessage) string {
 	var head struct {
 		Effect    string
@@ -131,8 +147,8 @@ func effectOnEverybody(statement json.RawMessage) string {
 	return head.Effect
 }
 
-// noteClosedVersions names the actions that the allowances lack to cover what they do at MinIO. They are not added,
-// because "mc anonymous set none" would leave them in place.
+// noteClosedVersions notes that visitors lose the requests for versions. lacking names the actions that the policy
+// would need for those. The import does not add them, because "mc anonymous set none" would leave them in place.
 func (s *settings) noteClosedVersions(lacking string) {
 	s.losses = append(s.losses, "requests with ?versionId or ?versions need "+lacking+" here")
 	s.note("Visitors lose the requests with ?versionId or ?versions. "+
@@ -140,32 +156,37 @@ func (s *settings) noteClosedVersions(lacking string) {
 		"Then mc anonymous set none no longer closes the bucket.", lacking)
 }
 
-// forVisitors limits statements to anonymous requests, to which alone MinIO applies the policy of a bucket. The
-// allowances need that as well as the denials, or a key without rights would get what visitors are denied.
-//
-// A policy that only allows, treats all callers alike, and gives no more here than at MinIO, does not need it,
-// since a key gains only what it could have by not signing. Such a policy must stay as it is, because "mc anonymous set
-// none" reports success without removing a statement that has a condition.
+// forVisitors limits statements to anonymous requests, since MinIO applies a bucket's policy only to those. The
+// allowances need the limit as well as the denials. Otherwise a key without rights would get what visitors are denied.
 func forVisitors(statements []json.RawMessage) (limited []json.RawMessage, _ error) {
-	const operator, key = "Null", "aws:userid"
 	for _, text := range statements {
-		var elements map[string]json.RawMessage
-		var known struct {
-			Condition map[string]map[string]json.RawMessage
-		}
-		known.Condition = map[string]map[string]json.RawMessage{operator: {}}
-		if err := cmp.Or(json.Unmarshal(text, &elements), json.Unmarshal(text, &known)); err != nil {
+		statement, err := withVisitorCondition(text)
+		if err != nil {
 			return nil, err
 		}
-		if known.Condition[operator][key] != nil {
-			return nil, sentence("MinIO and weedd differ on whether a visitor has an " + key + ".")
-		}
-		known.Condition[operator][key] = json.RawMessage(`"true"`)
-		elements["Condition"], _ = json.Marshal(known.Condition) // all was read as JSON
-		statement, _ := json.Marshal(elements)
 		limited = append(limited, statement)
 	}
 	return limited, nil
+}
+
+// withVisitorCondition adds to a statement the condition that only anonymous requests meet: aws:userid is null.
+func withVisitorCondition(text json.RawMessage) (json.RawMessage, error) {
+	const operator, key = "Null", "aws:userid"
+	var elements map[string]json.RawMessage
+	var parsed struct {
+		Condition map[string]map[string]json.RawMessage // by operator, and then by key
+	}
+	parsed.Condition = map[string]map[string]json.RawMessage{operator: {}} // Unmarshal adds to it
+	if err := cmp.Or(json.Unmarshal(text, &elements), json.Unmarshal(text, &parsed)); err != nil {
+		return nil, err
+	}
+	if parsed.Condition[operator][key] != nil {
+		return nil, sentence("MinIO and weedd differ on whether a visitor has an " + key + ".")
+	}
+	parsed.Condition[operator][key] = json.RawMessage(`"true"`)
+	elements["Condition"], _ = json.Marshal(parsed.Condition) // all was read as JSON
+	statement, _ := json.Marshal(elements)
+	return statement, nil
 }
 
 var aboutCaller = regexp.MustCompile(`(?i)\$\{|"aws:user(id|name)"`)
@@ -175,7 +196,7 @@ var aboutCaller = regexp.MustCompile(`(?i)\$\{|"aws:user(id|name)"`)
 func isAboutCaller(statement json.RawMessage) bool { return aboutCaller.Match(statement) }
 
 // noteNewAccess says where the same policy may admit more here than at the source.
-func (s *settings) noteNewAccess(allows, isForVisitors bool) {
+func (s *settings) noteNewAccess(hasAllowance, isForVisitors bool) {
 	if miniopolicy.DependsOnConnection(s.Policy) {
 		s.note("It %s", miniopolicy.ProxyWarning)
 	}
@@ -187,11 +208,11 @@ func (s *settings) noteNewAccess(allows, isForVisitors bool) {
 			"For that, each statement gets a condition on aws:userid, " +
 			"and lists the actions that it covers at MinIO. " +
 			"So mc anonymous set is refused for the bucket; use mc anonymous set-json instead.")
-	} else {
-		s.noteRoutine("What it allows to everybody, weedd also allows to all keys. " +
-			"MinIO allows it only to anonymous requests.")
+		return
 	}
-	if allows && !isForVisitors {
+	s.noteRoutine("What it allows to everybody, weedd also allows to all keys. " +
+		"MinIO allows it only to anonymous requests.")
+	if hasAllowance {
 		s.noteRoutine("Here s3:GetObject does not cover old versions.")
 	}
 }
@@ -206,7 +227,7 @@ func statementsOf(document []byte) (statements []json.RawMessage, _ error) {
 	if err := json.Unmarshal(line.Bytes(), &d); err != nil {
 		return nil, err
 	}
-	if json.Unmarshal(d.Statement, &statements) != nil { // one needs no list
+	if json.Unmarshal(d.Statement, &statements) != nil { // a single statement need not be in a list
 		return []json.RawMessage{d.Statement}, nil
 	}
 	return statements, nil
@@ -218,7 +239,8 @@ func policyOf(statements ...json.RawMessage) []byte {
 	return document
 }
 
-// checkStatement refuses a statement that weedd cannot evaluate, or that may allow more here than at the source.
+// checkStatement refuses a statement that weedd cannot evaluate, or that may allow more here than at the source. A
+// denial for named users passes, but may get a note.
 func (s *settings) checkStatement(text json.RawMessage) error {
 	parsed, err := policy.Parse(s.Name, string(policyOf(text)))
 	if err != nil {
@@ -229,13 +251,16 @@ func (s *settings) checkStatement(text json.RawMessage) error {
 			return sentence(err.Error() + ".")
 		}
 	}
-	switch users := strings.Join(parsed.Keys(), ", "); {
-	case users == "":
-	case !parsed.Statements[0].Deny:
+	users := strings.Join(parsed.Keys(), ", ")
+	if users == "" {
+		return nil
+	}
+	if !parsed.Statements[0].Deny {
 		return sentence("It allows something to " + users + ", " +
 			"and keys of these names may belong to somebody else here. " +
 			"If they are right, put it again after the import.")
-	case !s.isMinIO:
+	}
+	if !s.isMinIO {
 		s.note("A denial names %s. It applies only to keys that have these names when the import is finished.", users)
 	}
 	return nil
