@@ -44,16 +44,16 @@ func (c *Check) Differ(format string, args ...any) {
 	}
 }
 
-// absorb notes the differences of another check that c lacks.
+// absorb adds the examples of another check that c lacks, and counts each as a difference. The two checks may share
+// differences beyond their examples, so their counts are not added up. c only gets at least the other's count.
 func (c *Check) absorb(other Check) {
 	c.Examples = slices.Clone(c.Examples)
-	total := max(c.Differences, other.Differences)
 	for _, example := range other.Examples {
 		if !slices.Contains(c.Examples, example) && len(c.Examples) < maxExamples {
 			c.Differ("%s", example)
 		}
 	}
-	c.Differences = max(c.Differences, total)
+	c.Differences = max(c.Differences, other.Differences)
 }
 
 // End sets the outcome. err is what has ended the check early, or nil. Differences that it has found until then still
@@ -76,7 +76,7 @@ func (c *Check) End(err error) {
 func (c Check) IsProblem() bool { return c.Outcome == Differs || c.Failed }
 
 // RefusesFinish reports whether the check keeps the import from being finished.
-func (c Check) RefusesFinish() bool { return c.Failed || c.Outcome == Differs && !c.AllowsFinish }
+func (c Check) RefusesFinish() bool { return c.Failed || (c.Outcome == Differs && !c.AllowsFinish) }
 
 var errNotOffered = errors.New("the source answers with something else than was asked for")
 

@@ -39,8 +39,8 @@ func (m *Import) Prove(ctx context.Context) (checks []Check, _ error) {
 	return checks, cmp.Or(err, m.checkNoneFailed())
 }
 
-// Compare checks all buckets, also the finished ones. It changes nothing but the record of an unfinished bucket that
-// has one.
+// Compare checks all buckets, also the finished ones. It changes no object or setting. It only saves the problems of
+// an unfinished bucket in that bucket's record.
 func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 	for _, b := range m.Buckets {
 		b.reconsiderForComparison()
@@ -53,33 +53,45 @@ func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 	}
 	usage := m.askUsage(ctx)
 	for _, b := range m.Buckets {
-		if b.State != Finished {
-			checks = append(checks, b.checkPass())
-		}
-		if b.State == New || b.Error != "" {
-			continue
-		}
-		found, err := m.compare(ctx, b, usage)
+		found, err := m.compareAfterDryRun(ctx, b, usage)
 		checks = append(checks, found...)
-		if ctx.Err() != nil {
-			return checks, ctx.Err()
-		}
-		earlier := b.checkEarlierRuns()
-		if b.Count(Absent) > 0 && earlier.IsProblem() { // the absent objects may never have come
-			checks = append(checks, earlier)
-		}
-		hasRecord := b.saved != ""
-		if err == nil && b.State == Importing && hasRecord {
-			err = m.saveProblems(ctx, b, checks)
-		}
 		if err != nil {
-			b.Error = reason(m.explainRegion(err))
+			return checks, err
 		}
 	}
 	return checks, nil
 }
 
-// reconsiderForComparison decides anew about a bucket that an import would leave alone.
+// compareAfterDryRun returns all checks that Compare makes of one bucket. It notes a failure in b.Error, and returns an
+// error only if the run was interrupted.
+func (m *Import) compareAfterDryRun(ctx context.Context, b *Bucket, usage *usage) (checks []Check, _ error) {
+	if b.State != Finished { // a finished bucket has had no dry run
+		checks = append(checks, b.checkPass())
+	}
+	if b.State == New || b.Error != "" {
+		return checks, nil
+	}
+	found, err := m.compare(ctx, b, usage)
+	checks = append(checks, found...)
+	if ctx.Err() != nil {
+		return checks, ctx.Err()
+	}
+	earlier := b.checkEarlierRuns()
+	if b.Count(Absent) > 0 && earlier.IsProblem() { // the absent objects may never have come
+		checks = append(checks, earlier)
+	}
+	hasOpenRecord := b.State == Importing && b.saved != ""
+	if err == nil && hasOpenRecord {
+		err = m.saveProblems(ctx, b, checks)
+	}
+	if err != nil {
+		b.Error = reason(m.explainRegion(err))
+	}
+	return checks, nil
+}
+
+// reconsiderForComparison adapts a bucket that an import would leave alone. A bucket that no import has created gets a
+// reason that fits --compare. A bucket that was finished from another address is compared like any finished one.
 func (b *Bucket) reconsiderForComparison() {
 	if b.isForeign {
 		b.Error = "weedd's bucket was not imported, or was restored since, so it cannot be compared"
@@ -104,6 +116,8 @@ func (b *Bucket) checkPass() Check {
 	return c
 }
 
+// compare opens one bucket on both sides, and makes the checks that are independent of a pass. For a finished bucket it
+// also fills in what the report says about it. usage is MinIO's count, or nil.
 func (m *Import) compare(ctx context.Context, b *Bucket, usage *usage) ([]Check, error) {
 	source, err := m.openSource(ctx, b)
 	if err != nil {
@@ -144,18 +158,25 @@ func (c *comparison) checkAll(ctx context.Context, b *Bucket, usage *usage) ([]C
 		return checks, fmt.Errorf("list weedd's bucket: %w", err)
 	}
 	hasForgottenKeys := stored.hasCustomerKeys && len(c.source.customerKeys) == 0
-	if hasForgottenKeys && b.Count(CustomerKey) > 0 && c.bucket.Import.IsOpen() {
+	keysWouldBringMore := b.Count(CustomerKey) > 0 && c.bucket.Import.IsOpen()
+	if hasForgottenKeys && keysWouldBringMore {
 		return checks, errKeysForgotten
 	}
+	// The import knows of what it has stored or left out, or of what the source lists, if that is more.
 	known := stored
 	known.keys = max(stored.keys+b.Left, second.listed.keys)
 	known.versions = max(stored.versions+b.Left, second.listed.versions)
-	return append(checks, usage.check(b, known), c.checkSamples(ctx, samples)), nil
+	checks = append(checks, usage.check(b, known))
+	return append(checks, c.checkSamples(ctx, samples)), nil
 }
 
 // isOfClient reports whether a client has written weedd's version after the finish.
 func (c *comparison) isOfClient(o *metadata.Object) bool {
-	return !c.bucket.Import.IsOpen() && !o.Modified.Before(c.bucket.Import.Finished.Truncate(time.Second))
+	if c.bucket.Import.IsOpen() {
+		return false
+	}
+	finished := c.bucket.Import.Finished.Truncate(time.Second)
+	return !o.Modified.Before(finished)
 }
 
 // readStored counts the versions that the import has brought, and chooses samples among them.
@@ -175,9 +196,10 @@ func (c *comparison) readStored(ctx context.Context) (count census, chosen sampl
 func walkStored(ctx context.Context, b *admincall.ImportedBucket, visit func(*metadata.Object)) error {
 	var last *metadata.Object
 	for more := true; more; {
-		page, err := fetch(ctx, func() (page []metadata.Object, err error) {
+		var page []metadata.Object
+		err := Repeat(ctx, func() (err error) {
 			page, more, err = b.List(ctx, last)
-			return page, err
+			return err
 		})
 		if err != nil {
 			return err

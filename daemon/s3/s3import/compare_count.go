@@ -20,6 +20,7 @@ type census struct {
 	hasCustomerKeys bool
 }
 
+// add counts a version, unless it is newer than c.until. The versions of one key must come one after another.
 func (c *census) add(key string, modified time.Time) {
 	if modified.After(c.until) {
 		c.hasNewer = true
@@ -35,15 +36,17 @@ func (c *census) add(key string, modified time.Time) {
 // usage is what MinIO has counted on its disks. It has the keys that no listing shows, but it lags by minutes or hours.
 type usage struct {
 	LastUpdate time.Time
-	Buckets    map[string]struct {
-		Keys     int64 `json:"objectsCount"`  // also those whose latest version is a delete marker
-		Versions int64 `json:"versionsCount"` // with the markers, but not with all null versions
-	} `json:"bucketsUsageInfo"`
+	Buckets    map[string]bucketUsage `json:"bucketsUsageInfo"`
 
 	err error // why it is not known
 }
 
-// askUsage returns nil for a source that is no MinIO.
+type bucketUsage struct {
+	Keys     int64 `json:"objectsCount"`  // also those whose latest version is a delete marker
+	Versions int64 `json:"versionsCount"` // with the markers, but not with all null versions
+}
+
+// askUsage asks MinIO for its own counts. If that fails, the result has the error. For another source it returns nil.
 func (m *Import) askUsage(ctx context.Context) *usage {
 	if !m.isMinIO {
 		return nil
@@ -57,7 +60,8 @@ func (m *Import) askUsage(ctx context.Context) *usage {
 	return u
 }
 
-// check compares MinIO's count of a bucket with what the import knows of. It notes a surplus in b.
+// check compares MinIO's count of a bucket with what the import knows of. If MinIO has counted more, it notes that in
+// b.surplus. u is nil if the source is no MinIO.
 func (u *usage) check(b *Bucket, known census) Check {
 	c := Check{Name: "count", Bucket: b.Name, Outcome: NotRun}
 	if u == nil {
@@ -70,17 +74,16 @@ func (u *usage) check(b *Bucket, known census) Check {
 	}
 	const later = "; use --compare later, before you remove the source"
 	count, isCounted := u.Buckets[b.Name]
-	noun, theirs, ours := "key", count.Keys, known.keys
-	surplusKeys, surplusVersions := count.Keys-known.keys, count.Versions-known.versions
-	if surplusVersions > max(0, surplusKeys) {
-		noun, theirs, ours = "version", count.Versions, known.versions
+	if !isCounted {
+		c.Detail = "MinIO has not counted this bucket yet" + later
+		return c
 	}
+	noun, theirs, ours := count.chooseMeasure(known)
 	c.Detail = fmt.Sprintf("MinIO counted %s at %s, and the import knows of %d from then",
 		volume.Count(theirs, noun), u.LastUpdate.Format(time.RFC3339), ours)
+	hasSurplus := theirs > ours+b.Removed // MinIO's count may still have what this run has removed
 	switch {
-	case !isCounted:
-		c.Detail = "MinIO has not counted this bucket yet" + later
-	case theirs > ours+b.Removed:
+	case hasSurplus:
 		c.Outcome, c.AllowsFinish = Differs, true // the count may only lag
 		b.surplus = c.Detail
 		c.Detail += ". If the others were deleted or overwritten since, " +
@@ -94,4 +97,14 @@ func (u *usage) check(b *Bucket, known census) Check {
 		c.Detail += ". MinIO does not count every folder each time, so this does not rule out hidden keys"
 	}
 	return c
+}
+
+// chooseMeasure returns what the check compares, with MinIO's number and the import's. It compares the keys, unless
+// MinIO has a surplus of versions that is larger than its surplus of keys.
+func (count bucketUsage) chooseMeasure(known census) (noun string, theirs, ours int64) {
+	surplusKeys, surplusVersions := count.Keys-known.keys, count.Versions-known.versions
+	if surplusVersions > 0 && surplusVersions > surplusKeys {
+		return "version", count.Versions, known.versions
+	}
+	return "key", count.Keys, known.keys
 }

@@ -28,8 +28,9 @@ type listingCheck struct {
 	listed  census // of the source, after the finish
 	err     error  // that has ended the check early
 
-	page []metadata.Object // of weedd's current objects, as far as the source's listing has not reached them
-	next metadata.Page     // its Limit is 0 after the last
+	page        []metadata.Object // of weedd's current objects, as far as the source's listing has not reached them
+	next        metadata.Page
+	hasReadLast bool // there is no next page
 
 	mu              sync.Mutex
 	check, writes   Check
@@ -39,24 +40,29 @@ type listingCheck struct {
 	outdated        int64 // plain copies of keys whose current object needs a missing key
 }
 
-// checkListing lists the source by the call that passes do not use. After the finish there is no pass, so it uses both
-// calls, and reports by the one that finds more.
+// checkListing compares weedd's current objects with a second listing of the source. Before the finish it lists by the
+// call that the passes do not use. After the finish there is no pass, so it lists by both calls.
 func (c *comparison) checkListing(ctx context.Context) *listingCheck {
-	byVersions := c.bucket.Versioning == metadata.Unversioned
+	byVersions := c.bucket.Versioning == metadata.Unversioned // the passes list only the objects of such a bucket
 	first := c.listBy(ctx, byVersions)
 	if c.bucket.Import.IsOpen() {
 		return first
 	}
-	second := c.listBy(ctx, !byVersions)
-	listed := census{
+	return graverOf(first, c.listBy(ctx, !byVersions))
+}
+
+// graverOf returns the check that has found more, or the second if the source does not offer the first. The result
+// counts as many keys and versions as the longer of the two listings.
+func graverOf(first, second *listingCheck) *listingCheck {
+	graver := first
+	if IsNotOffered(first.err) || second.isGraverThan(first) {
+		graver = second
+	}
+	graver.listed = census{
 		keys:     max(first.listed.keys, second.listed.keys),
 		versions: max(first.listed.versions, second.listed.versions),
 	}
-	first.listed, second.listed = listed, listed
-	if IsNotOffered(first.err) || second.isGraverThan(first) {
-		return second
-	}
-	return first
+	return graver
 }
 
 func (l *listingCheck) isGraverThan(other *listingCheck) bool {
@@ -72,6 +78,7 @@ func (l *listingCheck) gravity() []int64 {
 	return []int64{l.writes.Differences, l.check.Differences, failures, l.absent}
 }
 
+// results ends the check "second listing", and returns it. For a finished bucket it adds the check "later writes".
 func (l *listingCheck) results() []Check {
 	l.check.Detail = l.detail()
 	l.check.End(l.err)
@@ -88,18 +95,19 @@ func (l *listingCheck) results() []Check {
 			"and copy its objects with a client of S3, unless weedd has newer ones; they stay listed here"
 	}
 	l.writes.End(l.err)
-	l.writes.Failed = l.err != nil // nothing else would notice them
+	l.writes.Failed = l.err != nil // even if the source only lacks the call, since no other check notices such writes
 	return []Check{l.check, l.writes}
 }
 
 // detail says what to do about the differences, or else what was compared.
 func (l *listingCheck) detail() string {
 	isOpen := l.bucket.Import.IsOpen()
+	hasOnlySurplus := l.surplus > 0 && l.surplus == l.check.Differences
 	switch {
 	case l.outdated > 0 && isOpen:
 		return "repeat the import with the --customer-key that is missing; " +
 			"if that is lost, delete these objects at the source, or keep the outdated copies with --finish --as-is"
-	case l.surplus > 0 && l.surplus == l.check.Differences:
+	case hasOnlySurplus:
 		return "the source no longer has these; " +
 			"repeat the import, which removes them unless they are most of the bucket"
 	case l.check.Differences > 0 && isOpen:
@@ -134,7 +142,7 @@ func (c *comparison) listBy(ctx context.Context, byVersions bool) *listingCheck 
 	l.asking.SetLimit(l.Parallel)
 	err := l.listSource(ctx, byVersions)
 	if err == nil {
-		_, err = l.advance(ctx, afterAllKeys)
+		_, err = l.advance(ctx, afterAllKeys) // doubts the objects that weedd has after the source's last key
 	}
 	l.err = cmp.Or(l.asking.Wait(), err)
 	return l
@@ -150,14 +158,14 @@ func (l *listingCheck) listSource(ctx context.Context, byVersions bool) error {
 	}
 	for isFirst := true; query != nil; isFirst = false {
 		p, err := l.fetchPage(ctx, query, byVersions)
-		if err != nil && isFirst { // the source may not offer this kind of listing
+		if err != nil && isFirst { // returned as it is, since it may mean that the source lacks this call
 			return err
 		}
-		if err == nil {
-			err = p.decodeEntries()
-		}
 		if err != nil {
-			return fmt.Errorf("the listing was cut short: %v", err) // not wrapped, since the source does offer it
+			return cutShort(err)
+		}
+		if err := p.decodeEntries(); err != nil {
+			return cutShort(err)
 		}
 		if query, err = p.nextQuery(query); err != nil {
 			return err
@@ -169,18 +177,26 @@ func (l *listingCheck) listSource(ctx context.Context, byVersions bool) error {
 	return nil
 }
 
-// fetchPage returns errNotOffered if the source answers a request for versions with a listing of objects.
+// cutShort returns the error for a listing that has begun, and then failed. It does not wrap the cause, or IsNotOffered
+// might excuse it.
+func cutShort(cause error) error { return fmt.Errorf("the listing was cut short: %v", cause) }
+
+// fetchPage reads one page. It returns errNotOffered if the source answers a request for versions with objects.
 func (l *listingCheck) fetchPage(ctx context.Context, query url.Values, byVersions bool) (page, error) {
 	p, err := fetch(ctx, func() (p page, err error) {
 		err = l.source.getOnce(ctx, "", query, &p)
 		return p, err
 	})
-	if err == nil && byVersions && p.XMLName.Local == "ListBucketResult" {
+	if err != nil {
+		return p, err
+	}
+	if byVersions && p.listsObjects() {
 		return p, errNotOffered
 	}
-	return p, err
+	return p, nil
 }
 
+// comparePage counts the entries of one page of the source, and compares them in the order of their keys.
 func (l *listingCheck) comparePage(ctx context.Context, entries []entry, byVersions bool) error {
 	l.Progress.add(Counts{Versions: int64(len(entries))})
 	slices.SortStableFunc(entries, compareKeys)
@@ -188,21 +204,30 @@ func (l *listingCheck) comparePage(ctx context.Context, entries []entry, byVersi
 		if !l.bucket.Import.IsOpen() {
 			l.listed.add(e.Key, e.LastModified)
 		}
-		switch {
-		case e.isMarker():
-		case byVersions && e.isOldVersion():
-			l.noteIfWrittenLate(e)
-		default:
-			if err := l.compareCurrent(ctx, e); err != nil {
-				return err
-			}
+		if err := l.compareEntry(ctx, e, byVersions); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
+// compareEntry compares a current object with weedd's. Of an old version it checks only the time. It skips a marker.
+func (l *listingCheck) compareEntry(ctx context.Context, e entry, byVersions bool) error {
+	if e.isMarker() {
+		return nil
+	}
+	if byVersions && e.isOldVersion() {
+		l.noteIfWrittenLate(e)
+		return nil
+	}
+	return l.compareCurrent(ctx, e)
+}
+
 // isOldVersion reports whether an entry is surely not current. A null version never counts as old.
-func (e entry) isOldVersion() bool { return !e.IsLatest && cmp.Or(e.VersionID, "null") != "null" }
+func (e entry) isOldVersion() bool {
+	isNull := e.VersionID == "" || e.VersionID == "null"
+	return !e.IsLatest && !isNull
+}
 
 func (l *listingCheck) noteIfWrittenLate(old entry) {
 	if !l.isAfterFinish(old.LastModified) {
@@ -227,7 +252,8 @@ func (l *listingCheck) compareCurrent(ctx context.Context, e entry) error {
 	return nil
 }
 
-// advance goes through weedd's objects up to a key, and returns its object, or nil. It doubts those before it.
+// advance goes through weedd's current objects up to a key, and returns the object with that key, or nil. The source
+// has not listed the objects that it passes on the way, so it doubts them, unless a client has written them.
 func (l *listingCheck) advance(ctx context.Context, key string) (*metadata.Object, error) {
 	for ctx.Err() == nil {
 		if err := l.refillPage(ctx); err != nil {
@@ -250,19 +276,14 @@ func (l *listingCheck) advance(ctx context.Context, key string) (*metadata.Objec
 
 // refillPage reads the next page of weedd's current objects once l.page is used up. After the last, l.page stays empty.
 func (l *listingCheck) refillPage(ctx context.Context) error {
-	const noNextPage = 0 // as the limit
-	hasMore := l.next.Limit > noNextPage
-	if len(l.page) > 0 || !hasMore {
+	if len(l.page) > 0 || l.hasReadLast {
 		return nil
 	}
 	answer, err := l.ask(ctx, metadata.Query{ListObjects: &l.next})
 	if err != nil {
 		return err
 	}
-	l.page = answer.Objects
-	if !answer.More {
-		l.next.Limit = noNextPage
-	}
+	l.page, l.hasReadLast = answer.Objects, !answer.More
 	return nil
 }
 
@@ -283,7 +304,7 @@ func (s *Source) isSameObject(stored, current *metadata.Object) bool {
 	return s.hasETag(stored, current.ETag) && stored.Size == current.Size && isSameSecond
 }
 
-// doubt has a key settled in the background. It skips a key that the listing has just repeated.
+// doubt has both sides asked for a key, in the background. It skips a key that it has just doubted.
 func (l *listingCheck) doubt(ctx context.Context, key string) {
 	if key == l.doubted {
 		return
@@ -307,13 +328,11 @@ func (l *listingCheck) settle(ctx context.Context, key string) error {
 	if readErr == nil && l.source.isSameObject(stored, current) {
 		return nil
 	}
-	isKept := l.bucket.Import.AddsOnly && stored != nil
-	isLeftOut := l.mayBeLeftOut(readErr) && (isKept || l.source.cannotCome(ctx, key))
-	isOutdated := l.isPlainCopy(stored) && !isKept && kindOf(readErr) == CustomerKey
+	isLeftOut := l.isLeftOut(ctx, key, stored, readErr) // it may ask the source, so it comes before the lock
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case isOutdated:
+	case l.isOutdatedCopy(stored, readErr):
 		l.outdated++
 		l.differ(&l.check, Different, key, "weedd serves an outdated copy, "+
 			"since the source has replaced it by an object whose --customer-key is missing")
@@ -338,7 +357,17 @@ func (c *comparison) latestStored(ctx context.Context, key string) (*metadata.Ob
 	return &answer.Objects[0], nil
 }
 
-// mayBeLeftOut reports whether a key that differs may be one that no pass could bring. readErr is the source's for it.
+// isLeftOut reports whether a key differs because no pass could bring its current object. stored is weedd's latest
+// version of the key, or nil. readErr is the source's error for the key, or nil.
+func (c *comparison) isLeftOut(ctx context.Context, key string, stored *metadata.Object, readErr error) bool {
+	if !c.mayBeLeftOut(readErr) {
+		return false
+	}
+	return c.isKept(stored) || c.source.cannotCome(ctx, key)
+}
+
+// mayBeLeftOut reports whether anything suggests that a key cannot come. Before the finish, that is the report of the
+// last pass. After the finish, it is readErr, the source's error for that key.
 func (c *comparison) mayBeLeftOut(readErr error) bool {
 	if c.bucket.Import.IsOpen() {
 		return c.hasLeftOut
@@ -346,9 +375,24 @@ func (c *comparison) mayBeLeftOut(readErr error) bool {
 	return readErr != nil
 }
 
-// isPlainCopy reports whether stored is an object that the import has brought, and that needs no key.
+// isKept reports whether weedd has a version that no pass may replace, because the import only adds.
+func (c *comparison) isKept(stored *metadata.Object) bool {
+	return c.bucket.Import.AddsOnly && stored != nil
+}
+
+// isOutdatedCopy reports whether weedd serves a plain copy of an object that now needs a missing customer key at the
+// source. readErr is the source's error for that object.
+func (c *comparison) isOutdatedCopy(stored *metadata.Object, readErr error) bool {
+	isReplaceableCopy := c.isPlainCopy(stored) && !c.isKept(stored)
+	return isReplaceableCopy && kindOf(readErr) == CustomerKey
+}
+
+// isPlainCopy reports whether stored is an object that the import has brought, and that needs no customer key.
 func (c *comparison) isPlainCopy(stored *metadata.Object) bool {
-	return stored != nil && !stored.DeleteMarker && !stored.NeedsCustomerKey() && !c.isOfClient(stored)
+	if stored == nil || stored.DeleteMarker {
+		return false
+	}
+	return !stored.NeedsCustomerKey() && !c.isOfClient(stored)
 }
 
 // judgeUnfinished notes how a key differs before the finish, while only the import writes to weedd's bucket.
@@ -364,15 +408,20 @@ func (l *listingCheck) judgeUnfinished(key string, stored, current *metadata.Obj
 	}
 }
 
-// isAfterFinish reports whether a time by the source's clock is after the finish. No object that has come was written
-// during the quiet time.
+// isAfterFinish reports whether the source has written a version after the finish. modified is by the source's clock.
 func (l *listingCheck) isAfterFinish(modified time.Time) bool {
+	if l.bucket.Import.IsOpen() {
+		return false
+	}
+	// Nothing was written in the quiet time before the finish. So a limit in its middle allows for inexact clocks.
+	const margin = quietTime / 2
 	sourceIsAheadBy := time.Until(l.source.client.Now())
-	finished := l.bucket.Import.Finished.Add(sourceIsAheadBy - quietTime/2)
-	return !l.bucket.Import.IsOpen() && modified.After(finished)
+	limit := l.bucket.Import.Finished.Add(sourceIsAheadBy - margin)
+	return modified.After(limit)
 }
 
-// judgeFinished decides which side has changed a key that differs.
+// judgeFinished notes how a key differs after the finish, when either side may have changed it. stored is weedd's
+// latest version, and current is the source's object. One of them may be nil.
 func (l *listingCheck) judgeFinished(key string, stored, current *metadata.Object) {
 	switch {
 	case current != nil && l.isAfterFinish(current.Modified):
@@ -381,7 +430,9 @@ func (l *listingCheck) judgeFinished(key string, stored, current *metadata.Objec
 		l.absent++
 		l.tally.note(Absent, current, "")
 	case l.isOfClient(stored):
-	case current == nil && l.hasSpared: // the source may have lost it before the finish
+		// No difference: a client has changed it in weedd.
+	case current == nil && l.hasSpared:
+		// No difference: the source may have lost it before the finish.
 	case current == nil:
 		l.differ(&l.writes, Different, key, "deleted or expired at the source")
 	default:
@@ -396,13 +447,16 @@ func (l *listingCheck) differ(c *Check, kind Kind, key, how string) {
 	}
 }
 
-// cannotCome reports whether no pass could bring the current object of a key.
+// cannotCome reports whether no pass could bring the current object of a key: it needs a missing customer key, is in an
+// archive, or is beyond a limit of weedd.
 func (s *Source) cannotCome(ctx context.Context, key string) bool {
 	current, header, err := s.current(ctx, http.MethodGet, key)
 	if current == nil {
-		return kindOf(err) == CustomerKey || kindOf(err) == Archived || metadata.CheckKey(key) != nil
+		isUnreadable := kindOf(err) == CustomerKey || kindOf(err) == Archived
+		return isUnreadable || metadata.CheckKey(key) != nil
 	}
-	r, v := &run{Source: s}, &version{Object: *current}
-	tags, _ := r.readTags(ctx, v) // without them it is taken for missing
-	return checkStorable(v) != nil || r.setMeta(v, header, tags) != nil
+	trial := &run{Source: s} // it judges the object as a pass would
+	v := &version{Object: *current}
+	tags, _ := trial.readTags(ctx, v) // an error can only make the check stricter
+	return checkStorable(v) != nil || trial.setMeta(v, header, tags) != nil
 }

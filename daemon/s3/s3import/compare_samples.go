@@ -36,20 +36,27 @@ type shape struct {
 // samples has the smallest version of each shape.
 type samples map[shape]metadata.Object
 
+// offer makes a version the sample of its shape, if it is the smallest so far. At most maxSamples shapes get one.
 func (s samples) offer(o *metadata.Object) {
-	its := shapeOf(o)
-	if o.DeleteMarker || its.isOld && o.SourceID == "" { // the source cannot be asked for it
+	if !canBeSample(o) {
 		return
 	}
-	if o.NeedsCustomerKey() { // no master may get its key
-		return
-	}
-	other, isKnown := s[its]
+	shape := shapeOf(o)
+	other, isKnown := s[shape]
 	isSmaller := isKnown && o.Size < other.Size
 	isNewAndFits := !isKnown && len(s) < maxSamples
 	if isSmaller || isNewAndFits {
-		s[its] = *o
+		s[shape] = *o
 	}
+}
+
+// canBeSample reports whether both sides can be asked for the bytes of a version.
+func canBeSample(o *metadata.Object) bool {
+	if o.DeleteMarker || o.NeedsCustomerKey() { // no master may get a customer key
+		return false
+	}
+	isCurrent := o.Replaced.IsZero()
+	return isCurrent || o.SourceID != "" // the source finds an old version only by its id
 }
 
 func shapeOf(o *metadata.Object) shape {
@@ -98,7 +105,7 @@ func (c *comparison) checkSamples(ctx context.Context, chosen samples) Check {
 	return check
 }
 
-// compareSample returns how a version differs, or "".
+// compareSample downloads a version from both sides, of a large one only the end. It returns how they differ, or "".
 func (c *comparison) compareSample(ctx context.Context, o *metadata.Object) (string, error) {
 	start := max(0, o.Size-maxSampleBytes)
 	d, err := c.source.read(ctx, o, span{start, o.Size - start})
@@ -110,32 +117,43 @@ func (c *comparison) compareSample(ctx context.Context, o *metadata.Object) (str
 	if _, err := io.Copy(theirs, d); err != nil {
 		return "", err
 	}
-	header, err := c.bucket.Download(ctx, ours, o, start)
-	switch stated := checksumOf(header); {
-	case err != nil:
+	ourHeader, err := c.bucket.Download(ctx, ours, o, start)
+	if err != nil {
 		return "", err
+	}
+	stated := checksumOf(ourHeader)
+	clientsVerify := stated.Sum != nil && !stated.Composite
+	switch {
 	case ours.sums().md5 != theirs.sums().md5:
 		return "its bytes differ", nil
-	case stated.Sum != nil && !stated.Composite && !bytes.Equal(stated.Sum, ours.sums().checksum):
+	case clientsVerify && !bytes.Equal(stated.Sum, ours.sums().checksum):
 		return "weedd's " + stated.Algorithm + " does not fit its bytes, so clients refuse it", nil
-	case unquoted(header.Get("Etag")) != o.ETag:
+	case unquoted(ourHeader.Get("Etag")) != o.ETag:
 		return "its ETag differs", nil
 	}
-	return c.compareHeaders(header, d.Header), nil
+	return c.compareHeaders(ourHeader, d.Header), nil
 }
 
-// compareHeaders leaves out the headers that a pass reports as dropped or recoded, and those of all the source's
-// answers.
+// compareHeaders names the first header of a version that weedd returns differently from the source, or returns "".
 func (c *comparison) compareHeaders(ours, theirs http.Header) string {
 	for _, name := range slices.Sorted(maps.Keys(theirs)) {
 		got, want := strings.Join(ours[name], ","), strings.Join(theirs[name], ",")
-		isOfServer := c.source.usual[name] != nil && name != "Content-Type"
-		if !objects.IsMetaHeader(name) || isOfServer || want == "" || isRecoded(name, want) {
+		if !c.mustComeUnchanged(name, want) {
 			continue
 		}
-		if got != want && got != mime.BEncoding.Encode("UTF-8", want) {
+		wantEncoded := mime.BEncoding.Encode("UTF-8", want) // as weedd returns a value that is not ASCII
+		if got != want && got != wantEncoded {
 			return "its header " + name + " differs"
 		}
 	}
 	return ""
+}
+
+// mustComeUnchanged reports whether weedd should return a header of the source's answer about a version as it is.
+func (c *comparison) mustComeUnchanged(name, value string) bool {
+	isOfServer := c.source.usual[name] != nil && name != "Content-Type"
+	if isOfServer || value == "" {
+		return false
+	}
+	return objects.IsMetaHeader(name) && !isRecoded(name, value) // a pass has reported the others
 }
