@@ -58,8 +58,8 @@ func (d Difference) String() string {
 	return text
 }
 
-// Run returns all differences. The check differs for new access without a known cause, and if a key or a visitor loses
-// a right. Only the former refuses the finish.
+// Run sends the reads, and returns the check together with all differences. The check differs in two cases. New access
+// without a known cause refuses the finish. A right that a key or a visitor loses leaves the finish to the operator.
 func (c Comparison) Run(ctx context.Context) (check s3import.Check, differences []Difference) {
 	callers, err := c.callers(ctx)
 	if err == nil {
@@ -75,7 +75,7 @@ func (c Comparison) Run(ctx context.Context) (check s3import.Check, differences 
 	noteNewAccess(&check, differences)
 	c.noteLosses(&check, differences)
 	check.End(err)
-	if err == nil && sent == 0 && check.Differences == 0 {
+	if check.Outcome == s3import.Held && sent == 0 {
 		check.Outcome, check.Detail = s3import.NotRun, "no bucket has been imported"
 	}
 	return check, differences
@@ -100,6 +100,8 @@ func noteNewAccess(check *s3import.Check, differences []Difference) {
 	}
 }
 
+// noteLosses adds the lost rights to the check: those that the policies show, and those that the reads have found. If
+// they are its only differences, the check allows the finish.
 func (c Comparison) noteLosses(check *s3import.Check, differences []Difference) {
 	losses := slices.Clone(c.Losses)
 	for _, d := range differences {
@@ -120,23 +122,27 @@ func (c Comparison) noteLosses(check *s3import.Check, differences []Difference) 
 	}
 }
 
+// sendAll sends the reads of all callers, several callers at a time. The first error stops them all.
 func (c Comparison) sendAll(ctx context.Context, callers []*caller) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for _, who := range callers {
-		group.Go(func() error {
-			for _, name := range who.bucketsAmong(c.Buckets, len(callers)) {
-				if err := c.compare(ctx, who, name); err != nil {
-					return fmt.Errorf("bucket %s: %w", name, err)
-				}
-			}
-			return c.compareBucketLists(ctx, who)
-		})
+		group.Go(func() error { return c.visit(ctx, who, who.bucketsAmong(c.Buckets, len(callers))) })
 	}
 	return group.Wait()
 }
 
-// compare sends the reads of one caller in one bucket.
+// visit compares what one caller may read in each of some buckets, and whether it gets the list of buckets.
+func (c Comparison) visit(ctx context.Context, who *caller, buckets []string) error {
+	for _, name := range buckets {
+		if err := c.compare(ctx, who, name); err != nil {
+			return fmt.Errorf("bucket %s: %w", name, err)
+		}
+	}
+	return c.compareBucketLists(ctx, who)
+}
+
+// compare sends the reads of one caller in one bucket to both stores, and notes in who where the answers differ.
 func (c Comparison) compare(ctx context.Context, who *caller, name string) error {
 	bucket, reads, err := c.sample(ctx, who, name)
 	if err != nil {
@@ -180,41 +186,55 @@ func (a answers) isLessAccess() bool {
 	return failsOnlyHere || hidesThatItIsMissing
 }
 
-// compareBucketLists notes if a key gets the list of buckets only at the source. MinIO gives it in spite of a denial.
+// compareBucketLists notes a loss if a key gets the list of buckets only at the source. That can happen because MinIO
+// gives the list in spite of a denial.
 func (c Comparison) compareBucketLists(ctx context.Context, who *caller) error {
-	if who.ID == "" || len(c.Buckets) == 0 {
+	if who.isAnonymous() || len(c.Buckets) == 0 {
 		return nil
 	}
-	list := []s3client.Request{{Method: http.MethodGet}}
-	here, err := send(ctx, c.Gateway, who.AccessKey, "", list)
-	if err != nil || !isDenied(here[0]) {
+	const noBucket = ""
+	listBuckets := s3client.Request{Method: http.MethodGet}
+	here, err := sendOne(ctx, c.Gateway, who.AccessKey, noBucket, listBuckets)
+	if err != nil {
 		return err
 	}
-	there, err := send(ctx, c.Source, who.AccessKey, "", list)
-	if err == nil && there[0] == http.StatusOK {
+	if !isDenied(here) {
+		return nil
+	}
+	there, err := sendOne(ctx, c.Source, who.AccessKey, noBucket, listBuckets)
+	if err != nil {
+		return err
+	}
+	if there == http.StatusOK {
 		who.note(Difference{AccessKey: who.ID, IsLoss: true, Example: "the list of buckets"})
 	}
-	return err
+	return nil
 }
 
 func isDenied(status int) bool {
 	return status == http.StatusForbidden || status == http.StatusUnauthorized
 }
 
-// causeOfNewAccess returns "" unless the manual or a decision of the operator explains it.
+// causeOfNewAccess says why only weedd admits a read, if a documented difference or a change by the operator explains
+// that. Otherwise it returns "".
 func (c Comparison) causeOfNewAccess(
 	ctx context.Context, who *caller, bucket *metadata.Bucket, read s3client.Request,
 ) (string, error) {
-	if who.ID != "" {
-		public, err := send(ctx, c.Gateway, metadata.AccessKey{}, bucket.Name, []s3client.Request{read})
-		if err != nil || public[0] == http.StatusOK {
-			return "weedd allows a key whatever it allows everybody", err
+	if !who.isAnonymous() {
+		noKey := metadata.AccessKey{}
+		statusWithoutKey, err := sendOne(ctx, c.Gateway, noKey, bucket.Name, read)
+		if err != nil {
+			return "", err
+		}
+		if statusWithoutKey == http.StatusOK {
+			return "weedd allows a key whatever it allows everybody", nil
 		}
 	}
-	switch {
-	case who.isChangedFor(bucket.Name):
+	if who.isChangedFor(bucket.Name) {
 		return "the key is enabled only in weedd, or has other rights there", nil
-	case who.ID == "" && miniopolicy.DependsOnConnection(bucket.Policy), who.dependsOnConnection():
+	}
+	bucketTestsConnection := who.isAnonymous() && miniopolicy.DependsOnConnection(bucket.Policy)
+	if bucketTestsConnection || who.dependsOnConnection() {
 		return "a policy tests the address or TLS, and this host reaches the two stores in different ways", nil
 	}
 	return "", nil
@@ -232,7 +252,19 @@ func (who *caller) note(d Difference) {
 	who.differences[i].Count++
 }
 
-// send returns the status of each read.
+// sendOne is send for a single read.
+func sendOne(
+	ctx context.Context, server s3client.Options, as metadata.AccessKey, bucket string, read s3client.Request,
+) (status int, _ error) {
+	statuses, err := send(ctx, server, as, bucket, []s3client.Request{read})
+	if err != nil {
+		return 0, err
+	}
+	return statuses[0], nil
+}
+
+// send sends reads to a store, and returns the status of each, also of a lasting refusal. It signs with the access key
+// as, unless that is empty.
 func send(
 	ctx context.Context, server s3client.Options, as metadata.AccessKey, bucket string, reads []s3client.Request,
 ) (statuses []int, _ error) {

@@ -40,6 +40,8 @@ type caller struct {
 	differences []Difference
 }
 
+func (who *caller) isAnonymous() bool { return who.ID == "" }
+
 func (c Comparison) ask(ctx context.Context, q metadata.Query) (answer metadata.Answer, err error) {
 	q.Caller = metadata.Caller{Admin: true}
 	err = s3import.Repeat(ctx, func() error {
@@ -49,6 +51,7 @@ func (c Comparison) ask(ctx context.Context, q metadata.Query) (answer metadata.
 	return answer, err
 }
 
+// callers returns the anonymous caller, followed by one for each access key. With an error it returns those so far.
 func (c Comparison) callers(ctx context.Context) ([]*caller, error) {
 	anonymous := &caller{}
 	callers := []*caller{anonymous}
@@ -82,18 +85,22 @@ func resourcesOf(statements []policy.Statement) (resources []string) {
 	return resources
 }
 
-// isChangedFor reports whether the operator has given the key more in a bucket than the import did.
+// isChangedFor reports whether the operator has changed the caller's key since the import, in a way that may give it
+// more in a bucket.
 func (who *caller) isChangedFor(bucket string) bool {
 	key := who.stored.Key
 	if key == nil {
 		return false
 	}
-	hasRight := key.AllBuckets != rights.None || who.stored.Rights[bucket] != rights.None
-	if hasRight || key.Disabled != who.planned.Key.Disabled {
+	hasRight := key.AllBuckets != rights.None || who.stored.Rights[bucket] != rights.None // no import gives one
+	wasSwitched := key.Disabled != who.planned.Key.Disabled
+	if hasRight || wasSwitched {
 		return true
 	}
-	hasOtherPolicies := !slices.Equal(who.stored.Policies, who.planned.Policies)
-	return hasOtherPolicies && !minioiam.IsUnedited(who.stored)
+	if minioiam.IsUnedited(who.stored) {
+		return false
+	}
+	return !slices.Equal(who.stored.Policies, who.planned.Policies)
 }
 
 func (who *caller) dependsOnConnection() bool {
@@ -101,9 +108,10 @@ func (who *caller) dependsOnConnection() bool {
 	return slices.ContainsFunc(who.planned.Policies, depends)
 }
 
-// bucketsAmong returns the buckets that a caller visits. Those that its policies name come first.
+// bucketsAmong returns the buckets that a caller visits. The anonymous caller visits all. An access key gets its share
+// of maxVisits, and spends that first on the buckets that its policies name. callers is the number of all callers.
 func (who *caller) bucketsAmong(all []string, callers int) []string {
-	if who.ID == "" {
+	if who.isAnonymous() {
 		return all
 	}
 	var named, others []string
@@ -119,9 +127,8 @@ func (who *caller) bucketsAmong(all []string, callers int) []string {
 	return append(named, others...)[:min(share, len(all))]
 }
 
-// sample returns the reads of one visit. For the top of the bucket, and for each prefix that a policy names, it has a
-// listing, a missing object, and the first object with and without a leading slash. A listing comes first, since only
-// its refusal can name the region.
+// sample returns weedd's bucket, and the reads that a caller tries there. These cover the top of the bucket, and the
+// prefixes that the caller's policies or the bucket's policy name.
 func (c Comparison) sample(
 	ctx context.Context, who *caller, name string,
 ) (_ *metadata.Bucket, reads []s3client.Request, _ error) {
@@ -135,31 +142,47 @@ func (c Comparison) sample(
 		resources = slices.Concat(resources, resourcesOf(parsed.Statements))
 	}
 	for _, prefix := range prefixesIn(name, resources) {
-		listed, err := c.ask(ctx, metadata.Query{Bucket: ref, ListObjects: &metadata.Page{Prefix: prefix, Limit: 1}})
+		ofPrefix, err := c.readsBelow(ctx, ref, prefix)
 		if err != nil {
 			return nil, nil, err
 		}
-		listing := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}, "max-keys": {"1"}}
-		reads = append(reads, s3client.Request{Method: http.MethodGet, Query: listing}, head(prefix+missingName))
-		for _, o := range listed.Objects {
-			reads = append(reads, head(o.Key), head("/"+o.Key))
-		}
+		reads = append(reads, ofPrefix...)
 	}
 	return answer.Bucket, reads, nil
 }
 
+// readsBelow returns the reads for one prefix: a listing, a missing object, and the first object with and without a
+// leading slash. The listing comes first, since only its refusal can name the region.
+func (c Comparison) readsBelow(
+	ctx context.Context, bucket metadata.BucketRef, prefix string,
+) ([]s3client.Request, error) {
+	first, err := c.ask(ctx, metadata.Query{Bucket: bucket, ListObjects: &metadata.Page{Prefix: prefix, Limit: 1}})
+	if err != nil {
+		return nil, err
+	}
+	listing := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}, "max-keys": {"1"}}
+	reads := []s3client.Request{{Method: http.MethodGet, Query: listing}, head(prefix + missingName)}
+	for _, o := range first.Objects {
+		reads = append(reads, head(o.Key), head("/"+o.Key))
+	}
+	return reads, nil
+}
+
 func head(key string) s3client.Request { return s3client.Request{Method: http.MethodHead, Key: key} }
 
-// prefixesIn returns "", and what the resources in a bucket have before their first wildcard.
+// prefixesIn returns at most maxPrefixes prefixes of keys to try in a bucket. The first is "". The others are from the
+// resources that match the bucket, each up to its first wildcard.
 func prefixesIn(bucket string, resources []string) []string {
 	prefixes := []string{""}
 	for _, resource := range resources {
-		pattern, prefix, _ := strings.Cut(resource, "/")
+		bucketPattern, prefix, _ := strings.Cut(resource, "/")
+		if matches, _ := path.Match(bucketPattern, bucket); !matches {
+			continue
+		}
 		if i := strings.IndexAny(prefix, "*?"); i >= 0 {
 			prefix = prefix[:i]
 		}
-		matches, _ := path.Match(pattern, bucket)
-		if matches && !slices.Contains(prefixes, prefix) && len(prefixes) < maxPrefixes {
+		if !slices.Contains(prefixes, prefix) && len(prefixes) < maxPrefixes {
 			prefixes = append(prefixes, prefix)
 		}
 	}
