@@ -1,7 +1,6 @@
 package minioiam
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -49,12 +48,13 @@ func (k Key) isAddedOrUpdated() bool { return k.Outcome == Added || k.Outcome ==
 
 // Shared yields the reports of the policies and the groups, each with the word for its kind.
 func (r Result) Shared(yield func(kind string, report Key) bool) {
-	for i, report := range slices.Concat(r.Policies, r.Groups) {
-		kind := "policy"
-		if i >= len(r.Policies) {
-			kind = "group"
+	for _, report := range r.Policies {
+		if !yield("policy", report) {
+			return
 		}
-		if !yield(kind, report) {
+	}
+	for _, report := range r.Groups {
+		if !yield("group", report) {
 			return
 		}
 	}
@@ -82,7 +82,7 @@ func (r Result) Unmatched() (sentences []string) {
 	return sentences
 }
 
-// Changes names the keys that a dry run would change.
+// Changes returns a sentence for each key, policy and group that the run has changed, or in a dry run would.
 func (r Result) Changes() (sentences []string) {
 	const isNew = "is new or has changed at the source"
 	for _, k := range r.Keys {
@@ -127,6 +127,7 @@ func (e *Export) Apply(ctx context.Context, store metadata.Store, o Options) (Re
 	return r.result, err
 }
 
+// apply reads the store, plans the export anew with the names that are free there, and stores what is planned.
 func (r *run) apply(ctx context.Context, e *Export) error {
 	if err := r.readKeys(ctx); err != nil {
 		return err
@@ -142,7 +143,7 @@ func (r *run) apply(ctx context.Context, e *Export) error {
 	r.result.Keys, r.result.Losses = append([]Key{}, e.refused...), e.losses
 	r.result.Notes = append(sortedOnce(e.notes), r.result.Notes...)
 	r.result.Warnings = append(r.result.Warnings, sortedOnce(e.warnings)...)
-	if e.shared != nil {
+	if !e.hasOldForm() {
 		if err := r.applyShared(ctx, e.shared); err != nil {
 			return err
 		}
@@ -150,8 +151,9 @@ func (r *run) apply(ctx context.Context, e *Export) error {
 	return r.applyAll(ctx, e.keys)
 }
 
-func sortedOnce(sentences []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(sentences)))
+// sortedOnce returns a sorted copy of a list, without repeats. An empty one is nil.
+func sortedOnce(list []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(list)))
 }
 
 // run is one call of Apply.
@@ -176,38 +178,45 @@ func (r *run) readKeys(ctx context.Context) error {
 	return err
 }
 
+// readBuckets finds out where the store's buckets have come from, and whether one from r.Source is finished.
 func (r *run) readBuckets(ctx context.Context) error {
-	first := map[string]string{} // the first bucket of each source
-	for page, more := (metadata.Page{Limit: metadata.MaxPage}), true; more; {
+	firstBucket := map[string]string{} // by source
+	page := metadata.Page{Limit: metadata.MaxPage}
+	for more := true; more; {
 		answer, err := r.store.Ask(ctx, metadata.Query{Caller: admin, ListBuckets: &page})
 		if err != nil {
 			return err
 		}
 		for _, b := range answer.Buckets {
 			page.After = b.Name
-			first[b.Import.Source] = cmp.Or(first[b.Import.Source], b.Name)
-			if b.Import.Source == r.Source && !b.Import.IsOpen() {
+			source := b.Import.Source
+			if firstBucket[source] == "" {
+				firstBucket[source] = b.Name
+			}
+			if source == r.Source && !b.Import.IsOpen() {
 				r.hasFinished = true
 			}
 		}
 		more = answer.More
 	}
-	r.noteSources(first)
+	r.noteSources(firstBucket)
 	return nil
 }
 
-// noteSources sets isOnlySource, and warns of other buckets. first has the first bucket of each source.
-func (r *run) noteSources(first map[string]string) {
+// noteSources warns of buckets that have not come from r.Source, and sets r.isOnlySource. firstBucket has one bucket of
+// each source. The source "" stands for the buckets that were not imported.
+func (r *run) noteSources(firstBucket map[string]string) {
 	const covered = "Policies such as readwrite cover these too."
-	r.isOnlySource = first[r.Source] != ""
-	for _, source := range sortedNames(first) {
+	hasOtherSource := false
+	for _, source := range sortedNames(firstBucket) {
 		if source == "" {
-			r.warn("This store has buckets that were not imported, such as %q. "+covered, first[source])
+			r.warn("This store has buckets that were not imported, such as %q. "+covered, firstBucket[source])
 		} else if source != r.Source {
-			r.isOnlySource = false
-			r.warn("This store has buckets from %s, such as %q. "+covered, source, first[source])
+			hasOtherSource = true
+			r.warn("This store has buckets from %s, such as %q. "+covered, source, firstBucket[source])
 		}
 	}
+	r.isOnlySource = firstBucket[r.Source] != "" && !hasOtherSource
 }
 
 func (r *run) warn(format string, args ...any) {
@@ -216,6 +225,7 @@ func (r *run) warn(format string, args ...any) {
 	r.result.Warnings = append(r.result.Warnings, sentence)
 }
 
+// remember notes that the store has this key now, with these access keys in place of its earlier ones.
 func (r *run) remember(key metadata.Key) {
 	for _, a := range r.present[key.Name].AllAccessKeys() {
 		delete(r.holders, a.ID)
@@ -226,6 +236,8 @@ func (r *run) remember(key metadata.Key) {
 	}
 }
 
+// applyAll stores the planned keys, and retires those that the export lacks. It first frees all access keys that move
+// to another key, since two keys cannot have the same one.
 func (r *run) applyAll(ctx context.Context, keys []plannedKey) error {
 	notInExport := maps.Clone(r.present)
 	for _, planned := range keys {
@@ -252,28 +264,35 @@ func (r *run) read(ctx context.Context, name string) (storedKey, error) {
 	return storedKey{*answer.Key, answer.Policies}, nil
 }
 
-// put stores a key with its origin. was is the key that it replaces, or nil.
-func (r *run) put(ctx context.Context, c metadata.PutKey, state string, was *metadata.Key) error {
-	c.Replace, c.Was = was != nil, was
-	c.Key.Further = slices.Clone(c.Key.Further)
-	for i, a := range c.Key.Further {
-		if a.Created.IsZero() {
-			c.Key.Further[i].Created = time.Now().UTC()
-		}
-	}
-	c.Key.Tags = storedKey{c.Key, c.Policies}.originTags(r.Source, state)
+// put stores a key with the tags of its origin, and notes that as a change. A dry run only notes it. was is the key
+// that it replaces, or nil.
+func (r *run) put(ctx context.Context, command metadata.PutKey, state string, was *metadata.Key) error {
+	command.Replace, command.Was = was != nil, was
+	command.Key.Further = withCreationTimes(command.Key.Further)
+	command.Key.Tags = storedKey{command.Key, command.Policies}.originTags(r.Source, state)
 	if !r.DryRun {
-		_, err := r.store.Do(ctx, metadata.Command{Caller: admin, PutKey: &c})
-		if err != nil && !r.hasArrived(ctx, c.Key, err) {
+		_, err := r.store.Do(ctx, metadata.Command{Caller: admin, PutKey: &command})
+		if err != nil && !r.hasArrived(ctx, command.Key, err) {
 			return err
 		}
 	}
-	r.remember(c.Key)
-	onlyGetsOrigin := was != nil && len(was.Tags) == 0
+	r.remember(command.Key)
+	onlyGetsOrigin := was != nil && len(was.Tags) == 0 // see addOrigin
 	if !onlyGetsOrigin {
-		r.result.changed = append(r.result.changed, c.Key.Name)
+		r.result.changed = append(r.result.changed, command.Key.Name)
 	}
 	return nil
+}
+
+// withCreationTimes returns a copy of the access keys, in which those without a time of creation have the present one.
+func withCreationTimes(accessKeys []metadata.AccessKey) []metadata.AccessKey {
+	dated := slices.Clone(accessKeys)
+	for i := range dated {
+		if dated[i].Created.IsZero() {
+			dated[i].Created = time.Now().UTC()
+		}
+	}
+	return dated
 }
 
 // hasArrived reports whether a change was refused only because it was sent twice.
@@ -285,6 +304,7 @@ func (r *run) hasArrived(ctx context.Context, key metadata.Key, refusal error) b
 	return err == nil && stored.HasSettingsOf(&key)
 }
 
+// applyKey adds a planned key, or compares it with the key of that name in the store. It returns the key's report.
 func (r *run) applyKey(ctx context.Context, planned plannedKey) (Key, error) {
 	name := planned.Key.Name
 	if other, accessKey := r.keyInTheWay(planned.Key); other != "" {
@@ -316,27 +336,33 @@ func (r *run) keyInTheWay(key metadata.Key) (name, accessKey string) {
 	return "", ""
 }
 
-// withReviewIfNeeded returns the plan with the review that the store calls for, now or in an earlier run.
+// withReviewIfNeeded disables a planned key for review if the state of the store calls for that. A new key needs a
+// review if it comes after a finish, or has a policy or group that differs from the source's. A stored key keeps the
+// review that an earlier run has given it for these reasons.
 func (r *run) withReviewIfNeeded(planned plannedKey) plannedKey {
 	const (
 		whyLate  = "weedd lacked it after a finish, so it may have been removed here on purpose"
 		whyStale = "It came while one of its policies or groups differed from the source's"
 	)
-	stored, exists := r.present[planned.Key.Name]
-	state := tagOf(stored, stateTag)
-	comesLate := !exists && r.ReviewsLate && r.hasFinished
-	if state == lateReview || comesLate {
-		return planned.inReview(lateReview, whyLate)
+	var isLate, isStale bool
+	if stored, exists := r.present[planned.Key.Name]; exists {
+		state := tagOf(stored, stateTag)
+		isLate, isStale = state == lateReview, state == staleReview
+	} else {
+		isLate = r.ReviewsLate && r.hasFinished
+		isStale = r.shared.hasStale(planned.Key.Attached, planned.Key.Groups)
 	}
-	comesWithStale := !exists && r.shared.hasStale(planned.Key.Attached, planned.Key.Groups)
-	if state == staleReview || comesWithStale {
+	switch {
+	case isLate:
+		return planned.inReview(lateReview, whyLate)
+	case isStale:
 		return planned.inReview(staleReview, whyStale)
 	}
 	return planned
 }
 
-// inReview returns the plan for a key that needs a review for a reason in the store. One that is disabled anyway stays
-// as it is.
+// inReview returns the planned key disabled for review, with a note that gives the reason. A key that is planned as
+// disabled already is returned as it is.
 func (p plannedKey) inReview(state, reason string) plannedKey {
 	if p.state != enabled {
 		return p
@@ -356,7 +382,8 @@ func (p plannedKey) reportAs(outcome string) Key {
 	return Key{p.Key.Name, outcome, p.notes}
 }
 
-// applyToExisting is applyKey for a name that the store has. It replaces only a key that follows the source.
+// applyToExisting compares a planned key with the stored key of that name. It updates an outdated key only if that key
+// follows the source. Any other key that differs stays as it is, and is reported.
 func (r *run) applyToExisting(ctx context.Context, planned plannedKey) (Key, error) {
 	stored, err := r.read(ctx, planned.Key.Name)
 	if err != nil {
@@ -367,21 +394,28 @@ func (r *run) applyToExisting(ctx context.Context, planned plannedKey) (Key, err
 		return Key{}, err
 	}
 	isOutdated := difference != "" || tagOf(stored.Key, stateTag) != planned.state
-	if r.mayChange(stored) && isOutdated {
+	switch {
+	case isOutdated && r.mayChange(stored):
 		return planned.reportAs(Updated), r.put(ctx, planned.PutKey, planned.state, &stored.Key)
-	}
-	if difference != "" {
+	case difference != "":
 		return r.reportDifference(ctx, stored.Name, difference)
 	}
-	if r.Follow && len(stored.Tags) == 0 {
+	lacksOrigin := len(stored.Tags) == 0
+	if r.Follow && lacksOrigin {
 		err = r.addOrigin(ctx, stored, planned.state)
 	}
+	return r.reportEqual(stored, planned), err
+}
+
+// reportEqual returns the report of a stored key that is as planned. If the operator has enabled the key after its
+// review, the doubts about it become warnings.
+func (r *run) reportEqual(stored storedKey, planned plannedKey) Key {
 	hasPassedReview := planned.forReview() && !stored.Disabled
-	if hasPassedReview {
-		r.warnOfDoubts(stored.Name, planned.doubts)
-		return Key{stored.Name, Unchanged, planned.doubts}, err
+	if !hasPassedReview {
+		return planned.reportAs(Unchanged)
 	}
-	return planned.reportAs(Unchanged), err
+	r.warnOfDoubts(stored.Name, planned.doubts)
+	return Key{stored.Name, Unchanged, planned.doubts}
 }
 
 // addOrigin stores a key again, so that put gives it the tags of its origin, which 0.5.0 did not set. Only a key with
@@ -412,13 +446,18 @@ func (r *run) reportDifference(ctx context.Context, name, difference string) (Ke
 // difference says how a stored key differs from the planned one, or returns "".
 func (r *run) difference(ctx context.Context, stored storedKey, planned plannedKey) (string, error) {
 	want := planned.Key
-	if planned.forReview() && tagOf(stored.Key, stateTag) != enabled { // the operator may have enabled it
+	// The operator may enable a key that an import has left disabled for review, so that is no difference.
+	wasImportedEnabled := tagOf(stored.Key, stateTag) == enabled
+	if planned.forReview() && !wasImportedEnabled {
 		want.Disabled = stored.Disabled
 	}
-	stored.Tags = otherTags(stored.Key)
-	switch same, err := r.hasAccessKeys(ctx, &stored.Key, want.AccessKeys()); {
-	case !same:
-		return "other access keys or secrets", err
+	stored.Tags = otherTags(stored.Key) // a plan has no tags of origin
+	hasSameAccessKeys, err := r.hasAccessKeys(ctx, &stored.Key, want.AccessKeys())
+	switch {
+	case err != nil:
+		return "", err
+	case !hasSameAccessKeys:
+		return "other access keys or secrets", nil
 	case !slices.Equal(stored.policies, planned.Policies):
 		return "other policies", nil
 	case !want.HasSettingsOf(&stored.Key):
@@ -427,8 +466,8 @@ func (r *run) difference(ctx context.Context, stored storedKey, planned plannedK
 	return "", nil
 }
 
-// hasAccessKeys reports whether a stored key has exactly these. It asks for secrets only if all else agrees, since the
-// masters record that.
+// hasAccessKeys reports whether a stored key has exactly the wanted access keys, with their secrets. It reads the
+// secrets only if all else agrees, since each such read shows in the audit log.
 func (r *run) hasAccessKeys(ctx context.Context, stored *metadata.Key, want []metadata.AccessKey) (bool, error) {
 	if !slices.EqualFunc(stored.AccessKeys(), want, agreeApartFromSecrets) {
 		return false, nil

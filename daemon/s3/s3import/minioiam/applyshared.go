@@ -22,9 +22,29 @@ type storedShared struct {
 
 func (r *run) admin() manage.Admin { return manage.Admin{Store: r.store, Caller: admin} }
 
-// readNaming reads the store's policies and groups. It returns nil if 0.5.0 has begun this import, whose keys are to
-// stay as they are.
+// readNaming reads the store's policies and groups, and returns which names they have taken. It returns nil if 0.5.0
+// has begun this import, since such an import goes on without named policies and groups.
 func (r *run) readNaming(ctx context.Context, keys []plannedKey) (*naming, error) {
+	names, err := r.readShared(ctx)
+	if err != nil {
+		return nil, err
+	}
+	hasImportedShared := len(names.policies.imported)+len(names.groups.imported) > 0 // 0.5.0 imported none
+	if hasImportedShared {
+		return names, nil
+	}
+	isBegunByOld, err := r.hasKeyWithCopies(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	if isBegunByOld {
+		return nil, nil
+	}
+	return names, nil
+}
+
+// readShared reads the store's policies and groups into r.shared, and returns their names.
+func (r *run) readShared(ctx context.Context) (*naming, error) {
 	policies, err := r.admin().Policies(ctx)
 	if err != nil {
 		return nil, err
@@ -33,27 +53,23 @@ func (r *run) readNaming(ctx context.Context, keys []plannedKey) (*naming, error
 	if err != nil {
 		return nil, err
 	}
-	n := &naming{policies: newNames(), groups: newNames()}
+	names := &naming{policies: newNames(), groups: newNames()}
 	r.shared.policies, r.shared.groups = map[string]metadata.NamedPolicy{}, map[string]metadata.Group{}
 	for _, p := range policies {
 		r.shared.policies[p.Name] = p
-		n.policies.add(p.Name, p.Imported, r.Source)
+		names.policies.add(p.Name, p.Imported, r.Source)
 	}
 	for _, g := range groups {
 		r.shared.groups[g.Name] = g
-		n.groups.add(g.Name, g.Imported, r.Source)
+		names.groups.add(g.Name, g.Imported, r.Source)
 	}
-	if len(n.policies.imported)+len(n.groups.imported) > 0 {
-		return n, nil
-	}
-	if isOld, err := r.hasKeyWithCopies(ctx, keys); isOld || err != nil {
-		return nil, err
-	}
-	return n, nil
+	return names, nil
 }
 
 func newNames() names { return names{imported: map[string]string{}, taken: map[string]bool{}} }
 
+// add notes that the store has a policy or a group of this name. If that was imported from source, add also notes which
+// of MinIO's it stands for.
 func (n *names) add(name string, origin metadata.Imported, source string) {
 	n.taken[name] = true
 	if origin.Source == source && origin.Name != "" {
@@ -61,7 +77,8 @@ func (n *names) add(name string, origin metadata.Imported, source string) {
 	}
 }
 
-// hasKeyWithCopies reports whether the store has a key of this source in the form that 0.5.0 gave it.
+// hasKeyWithCopies reports whether the store has a key from this source with policies of its own, as 0.5.0 made them.
+// Such a key has the source's tag, or else it looks imported and can hardly be from another source.
 func (r *run) hasKeyWithCopies(ctx context.Context, keys []plannedKey) (bool, error) {
 	inExport := map[string]bool{}
 	for _, planned := range keys {
@@ -103,9 +120,11 @@ func (r *run) applyShared(ctx context.Context, s *shared) error {
 	return nil
 }
 
-func (r *run) applyPolicy(ctx context.Context, name string, planned metadata.NamedPolicy) error {
+// applyPolicy adds or updates a named policy, if compare says so, and reports it. nameAtMinIO may differ from the
+// planned name.
+func (r *run) applyPolicy(ctx context.Context, nameAtMinIO string, planned metadata.NamedPolicy) error {
 	stored := r.shared.policies[planned.Name]
-	origin := metadata.Imported{Source: r.Source, Name: name, Digest: digestOfPolicy(planned)}
+	origin := metadata.Imported{Source: r.Source, Name: nameAtMinIO, Digest: digestOfPolicy(planned)}
 	report := r.compare("policy", planned.Name, origin, stored.Imported, digestOfPolicy(stored))
 	r.result.Policies = append(r.result.Policies, report)
 	if report.Outcome == Exists {
@@ -114,32 +133,36 @@ func (r *run) applyPolicy(ctx context.Context, name string, planned metadata.Nam
 	if r.DryRun || !report.isAddedOrUpdated() {
 		return nil
 	}
-	_, err := r.admin().ChangePolicy(ctx, planned.Name, manage.Put, func(p *metadata.NamedPolicy) error {
-		if p.Revision != stored.Revision && p.Imported != origin {
+	_, err := r.admin().ChangePolicy(ctx, planned.Name, manage.Put, func(now *metadata.NamedPolicy) error {
+		isChangedByOther := now.Revision != stored.Revision && now.Imported != origin
+		if isChangedByOther {
 			return errMeanwhile
 		}
-		p.Text, p.Original, p.Imported = planned.Text, planned.Original, origin
+		now.Text, now.Original, now.Imported = planned.Text, planned.Original, origin
 		return nil
 	})
 	return err
 }
 
-func (r *run) applyGroup(ctx context.Context, name string, planned metadata.Group) error {
+// applyGroup adds or updates a group, if compare says so, and reports it. nameAtMinIO may differ from the planned name.
+// The group counts as stale if it stays different from the source's, or if one of its policies does.
+func (r *run) applyGroup(ctx context.Context, nameAtMinIO string, planned metadata.Group) error {
 	stored := r.shared.groups[planned.Name]
-	origin := metadata.Imported{Source: r.Source, Name: name, Digest: digestOfGroup(planned)}
+	origin := metadata.Imported{Source: r.Source, Name: nameAtMinIO, Digest: digestOfGroup(planned)}
 	report := r.compare("group", planned.Name, origin, stored.Imported, digestOfGroup(stored))
 	r.result.Groups = append(r.result.Groups, report)
-	if report.Outcome == Exists || r.shared.hasStale(planned.Attached, nil) {
+	if report.Outcome == Exists || containsAny(r.shared.stalePolicies, planned.Attached) {
 		r.shared.staleGroups = append(r.shared.staleGroups, planned.Name)
 	}
 	if r.DryRun || !report.isAddedOrUpdated() {
 		return nil
 	}
-	_, err := r.admin().ChangeGroup(ctx, planned.Name, manage.Put, func(g *metadata.Group) error {
-		if g.Revision != stored.Revision && g.Imported != origin {
+	_, err := r.admin().ChangeGroup(ctx, planned.Name, manage.Put, func(now *metadata.Group) error {
+		isChangedByOther := now.Revision != stored.Revision && now.Imported != origin
+		if isChangedByOther {
 			return errMeanwhile
 		}
-		g.Attached, g.Disabled, g.Imported = planned.Attached, planned.Disabled, origin
+		now.Attached, now.Disabled, now.Imported = planned.Attached, planned.Disabled, origin
 		return nil
 	})
 	return err
@@ -147,22 +170,19 @@ func (r *run) applyGroup(ctx context.Context, name string, planned metadata.Grou
 
 var errMeanwhile = errors.New("somebody else has changed it meanwhile; repeat the import")
 
-// compare says what becomes of a policy or a group. stored is the origin of the store's, and digest is of its content.
-func (r *run) compare(kind, name string, planned, stored metadata.Imported, digest string) Key {
-	report := Key{Name: name}
-	if name != planned.Name {
-		why := "the store has another of that name"
-		if name == miniopolicy.NameFor(planned.Name) {
-			why = "weedd does not allow that name"
-		}
-		report.Notes = []string{fmt.Sprintf("It is MinIO's %q, and has another name because %s.", planned.Name, why)}
-	}
+// compare decides what becomes of a policy or a group, and returns its report. name is its name in the store. planned
+// is the origin that this run would give it, and stored is the origin that it has. Each origin has a digest of the
+// content as it was imported, while presentDigest is of the content that the store has now.
+func (r *run) compare(kind, name string, planned, stored metadata.Imported, presentDigest string) Key {
+	report := Key{Name: name, Notes: notesOnRenaming(name, planned.Name)}
+	isMissing := stored == metadata.Imported{}
+	isUnedited := presentDigest == stored.Digest
 	switch {
-	case stored == metadata.Imported{}:
+	case isMissing:
 		report.Outcome = Added
-	case digest == planned.Digest:
+	case presentDigest == planned.Digest:
 		report.Outcome = Unchanged
-	case r.Follow && digest == stored.Digest:
+	case r.Follow && isUnedited:
 		report.Outcome = Updated
 	default:
 		report.Outcome = Exists
@@ -172,8 +192,23 @@ func (r *run) compare(kind, name string, planned, stored metadata.Imported, dige
 	return report
 }
 
+// notesOnRenaming says why a policy or a group has another name in the store than at MinIO, if it has.
+func notesOnRenaming(name, nameAtMinIO string) []string {
+	if name == nameAtMinIO {
+		return nil
+	}
+	why := "the store has another of that name"
+	if name == miniopolicy.NameFor(nameAtMinIO) {
+		why = "weedd does not allow that name"
+	}
+	return []string{fmt.Sprintf("It is MinIO's %q, and has another name because %s.", nameAtMinIO, why)}
+}
+
 // hasStale reports whether one of some policies or groups differs from the source's.
 func (s *storedShared) hasStale(policies, groups []string) bool {
-	return slices.ContainsFunc(policies, func(name string) bool { return slices.Contains(s.stalePolicies, name) }) ||
-		slices.ContainsFunc(groups, func(name string) bool { return slices.Contains(s.staleGroups, name) })
+	return containsAny(s.stalePolicies, policies) || containsAny(s.staleGroups, groups)
+}
+
+func containsAny(list, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(list, name) })
 }

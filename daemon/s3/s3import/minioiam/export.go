@@ -84,32 +84,36 @@ func readFile(path string, info os.FileInfo) (*assets, error) {
 	return readAssets(&archive.Reader)
 }
 
+// readAssets decodes the files of an export. It refuses an export that has more users than a store can have keys.
 func readAssets(archive *zip.Reader) (*assets, error) {
 	var a assets
-	for _, file := range []struct {
+	files := []struct {
 		name     string
 		content  any
 		optional bool // it has no denials, so no key gets more rights if it is missing
 	}{
-		{"users.json", &a.users, false},
-		{"policies.json", &a.policies, false},
-		{"groups.json", &a.groups, false},
-		{"svcaccts.json", &a.accounts, false},
-		{"user_mappings.json", &a.userPolicies, false},
-		{"group_mappings.json", &a.groupPolicies, false},
-		{"stsuser_mappings.json", &a.stsUsers, true},
-		{"stsgroup_mappings.json", &a.stsGroups, true},
-	} {
+		{name: "users.json", content: &a.users},
+		{name: "policies.json", content: &a.policies},
+		{name: "groups.json", content: &a.groups},
+		{name: "svcaccts.json", content: &a.accounts},
+		{name: "user_mappings.json", content: &a.userPolicies},
+		{name: "group_mappings.json", content: &a.groupPolicies},
+		{name: "stsuser_mappings.json", content: &a.stsUsers, optional: true},
+		{name: "stsgroup_mappings.json", content: &a.stsGroups, optional: true},
+	}
+	for _, file := range files {
 		name := "iam-assets/" + file.name
 		switch err := readJSON(archive, name, file.content); {
 		case errors.Is(err, os.ErrNotExist) && file.optional:
+			continue
 		case errors.Is(err, os.ErrNotExist):
 			return nil, fmt.Errorf("it lacks %s", name)
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if len(a.users) > metadata.MaxKeys || len(a.accounts) > metadata.MaxKeys*metadata.MaxAccessKeysOfKey {
+	const maxAccessKeys = metadata.MaxKeys * metadata.MaxAccessKeysOfKey
+	if len(a.users) > metadata.MaxKeys || len(a.accounts) > maxAccessKeys {
 		return nil, fmt.Errorf("it has more users or service accounts than fit into the %d keys of a store",
 			metadata.MaxKeys)
 	}
@@ -131,8 +135,11 @@ func readJSON(archive *zip.Reader, name string, content any) error {
 		return fmt.Errorf("it has more than %d MiB", maxSize>>20)
 	}
 	text, err := io.ReadAll(file)
-	if err == nil && json.Unmarshal(text, content) != nil {
+	if err != nil {
+		return err
+	}
+	if json.Unmarshal(text, content) != nil { // its error might quote a secret
 		return errors.New("it is not the JSON that MinIO writes")
 	}
-	return err
+	return nil
 }

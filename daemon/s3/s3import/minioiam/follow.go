@@ -9,16 +9,31 @@ import (
 	"weedd/daemon/s3/metadata"
 )
 
-// Differences says how the keys of a later export differ from those of e.
+// Differences says how a later export differs from e, in one sentence for each difference.
 func (e *Export) Differences(later *Export) (sentences []string) {
-	earlier := map[string]plannedKey{}
-	for _, planned := range e.keys {
-		earlier[planned.Key.Name] = planned
+	sentences = differencesOfKeys(e.keys, later.keys)
+	if len(sentences) == 0 && e.shared.digest() != later.shared.digest() {
+		sentences = append(sentences, "policies or groups have changed at the source")
+	}
+	for _, now := range later.refused {
+		wasRefused := slices.ContainsFunc(e.refused, func(was Key) bool { return was.Name == now.Name })
+		if !wasRefused {
+			sentences = append(sentences, "key "+now.Name+" is new at the source, and cannot come")
+		}
+	}
+	return sentences
+}
+
+// differencesOfKeys returns a sentence for each key that is new, has changed, or is gone in the later plan.
+func differencesOfKeys(earlier, later []plannedKey) (sentences []string) {
+	unmatched := map[string]plannedKey{} // the earlier keys that the later plan has not shown so far
+	for _, planned := range earlier {
+		unmatched[planned.Key.Name] = planned
 	}
 	tell := func(key, what string) { sentences = append(sentences, "key "+key+" "+what) }
-	for _, now := range later.keys {
+	for _, now := range later {
 		name := now.Key.Name
-		switch was, existed := earlier[name]; {
+		switch was, existed := unmatched[name]; {
 		case !existed:
 			tell(name, "is new at the source")
 		case !slices.Equal(was.Key.AccessKeys(), now.Key.AccessKeys()):
@@ -26,18 +41,10 @@ func (e *Export) Differences(later *Export) (sentences []string) {
 		case !was.hasRightsOf(now):
 			tell(name, "has other rights at the source")
 		}
-		delete(earlier, name)
+		delete(unmatched, name)
 	}
-	for _, name := range sortedNames(earlier) {
+	for _, name := range sortedNames(unmatched) {
 		tell(name, "is gone at the source")
-	}
-	if len(sentences) == 0 && e.shared.digest() != later.shared.digest() {
-		sentences = append(sentences, "policies or groups have changed at the source")
-	}
-	for _, now := range later.refused {
-		if !slices.ContainsFunc(e.refused, func(was Key) bool { return was.Name == now.Name }) {
-			tell(now.Name, "is new at the source, and cannot come")
-		}
 	}
 	return sentences
 }
@@ -46,46 +53,63 @@ func (p plannedKey) hasRightsOf(other plannedKey) bool {
 	return slices.Equal(p.copies, other.copies) && p.Key.HasSettingsOf(&other.Key) && p.state == other.state
 }
 
-// mayChange reports whether a key follows the source.
+// mayChange reports whether this run may update or disable a key. It may if it follows the source, the key has come
+// from that source, and nobody has edited the key since.
 func (r *run) mayChange(k storedKey) bool {
 	return r.Follow && tagOf(k.Key, sourceTag) == r.Source && k.isUnedited()
 }
 
-// freeAccessKeys empties each key that has an access key which now belongs to another, as when a service account has
-// got its own policy. The rest of the run gives it those that it keeps.
+// freeAccessKeys takes the access keys of a planned key away from the other keys that have them now. An access key
+// moves like that when a service account has got a policy of its own.
 func (r *run) freeAccessKeys(ctx context.Context, planned plannedKey) error {
 	for _, a := range planned.Key.AccessKeys() {
-		name := r.holders[a.ID]
-		if name == "" || name == planned.Key.Name {
+		holder := r.holders[a.ID]
+		if holder == "" || holder == planned.Key.Name {
 			continue
 		}
-		holder, err := r.read(ctx, name)
-		if err == nil && r.mayChange(holder) {
-			empty := metadata.Key{Name: name, Hidden: true, Disabled: true}.WithFirst(metadata.NewAccessKey())
-			err = r.put(ctx, metadata.PutKey{Key: empty, Whole: true}, disabled, &holder.Key)
-		}
-		if err != nil {
+		if err := r.emptyKey(ctx, holder); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// retireAll retires the keys that the export lacks, and warns of those that have policies but are not from this source.
+// emptyKey takes all access keys and rights from a key, if this run may change it. The key gets back what it keeps when
+// its own plan is applied.
+func (r *run) emptyKey(ctx context.Context, name string) error {
+	stored, err := r.read(ctx, name)
+	if err != nil {
+		return err
+	}
+	if !r.mayChange(stored) {
+		return nil
+	}
+	empty := metadata.Key{Name: name, Hidden: true, Disabled: true}.WithFirst(metadata.NewAccessKey())
+	return r.put(ctx, metadata.PutKey{Key: empty, Whole: true}, disabled, &stored.Key)
+}
+
+// retireAll takes the store's keys that the export lacks, and retires those that have come from the source. It warns of
+// the others that have policies or groups.
 func (r *run) retireAll(ctx context.Context, keys map[string]metadata.Key) error {
 	var others []string
 	for _, name := range sortedNames(keys) {
-		if !hasPoliciesOrGroups(keys[name]) && tagOf(keys[name], sourceTag) != r.Source {
+		mayBeImported := hasPoliciesOrGroups(keys[name]) || tagOf(keys[name], sourceTag) == r.Source
+		if !mayBeImported {
 			continue
 		}
-		switch key, err := r.retire(ctx, name); {
-		case err != nil:
+		stored, err := r.read(ctx, name)
+		if err != nil {
 			return fmt.Errorf("disable key %s: %w", name, err)
-		case key.Outcome == "":
-			others = append(others, name)
-		default:
-			r.result.Keys = append(r.result.Keys, key)
 		}
+		if !r.isOfSource(stored) {
+			others = append(others, name)
+			continue
+		}
+		report, err := r.retire(ctx, stored)
+		if err != nil {
+			return fmt.Errorf("disable key %s: %w", name, err)
+		}
+		r.result.Keys = append(r.result.Keys, report)
 	}
 	if len(others) > 0 {
 		r.warn("These keys with policies are not in the export, and stay as they are: %s. "+
@@ -98,26 +122,28 @@ func hasPoliciesOrGroups(k metadata.Key) bool {
 	return len(k.Policies.Names)+len(k.Attached)+len(k.Groups) > 0
 }
 
-// isOfSource reports whether a key was imported from Source. One from 0.5.0 has no tag, so it counts only if no other
-// source has brought buckets.
+// isOfSource reports whether a key was imported from r.Source.
 func (r *run) isOfSource(k storedKey) bool {
-	return tagOf(k.Key, sourceTag) == r.Source || k.looksImported() && r.isOnlySource
+	if tagOf(k.Key, sourceTag) == r.Source {
+		return true
+	}
+	// A key from 0.5.0 has no tag, so it counts only if no other source has brought buckets.
+	return k.looksImported() && r.isOnlySource
 }
 
-// retire disables a key if it follows the source. It returns an empty outcome if the key is not from this source.
-func (r *run) retire(ctx context.Context, name string) (Key, error) {
-	k, err := r.read(ctx, name)
-	if err != nil || !r.isOfSource(k) {
-		return Key{}, err
-	}
-	switch {
-	case r.mayChange(k) && tagOf(k.Key, stateTag) != disabled:
+// retire disables an imported key whose user the source no longer has. If this run may not change the key, and the key
+// is enabled, the report tells the operator to disable it.
+func (r *run) retire(ctx context.Context, k storedKey) (Key, error) {
+	gone := Key{k.Name, Gone, []string{"The source no longer has it, so it is disabled here."}}
+	isRetired := tagOf(k.Key, stateTag) == disabled
+	if r.mayChange(k) && !isRetired {
 		off := k.Key
 		off.Disabled = true
-		err = r.put(ctx, metadata.PutKey{Key: off, Policies: k.policies}, disabled, &k.Key)
-	case !k.Disabled:
-		note := "The export lacks its user, but its secrets still work here. To end that: weedd s3 key disable " + name
-		return Key{name, Exists, []string{note}}, nil
+		return gone, r.put(ctx, metadata.PutKey{Key: off, Policies: k.policies}, disabled, &k.Key)
 	}
-	return Key{name, Gone, []string{"The source no longer has it, so it is disabled here."}}, err
+	if k.Disabled {
+		return gone, nil
+	}
+	note := "The export lacks its user, but its secrets still work here. To end that: weedd s3 key disable " + k.Name
+	return Key{k.Name, Exists, []string{note}}, nil
 }

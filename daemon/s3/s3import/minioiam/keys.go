@@ -37,6 +37,7 @@ type caller struct {
 	rights miniopolicy.Rights
 }
 
+// noteLosses notes the rights that a key or a service account loses, and remembers its policies for Whose.
 func (e *Export) noteLosses(who string, rights ...miniopolicy.Policy) {
 	e.callers = append(e.callers, caller{who, rights})
 	for _, loss := range miniopolicy.Rights(rights).Losses() {
@@ -93,8 +94,8 @@ func (h holder) allows(action string) bool {
 // localClaims are the only claims of a service account, unless its user has signed in at an identity provider.
 var localClaims = []string{"accessKey", "parent", "exp", "sa-policy", "sessionPolicy", "sessionPolicy-extracted"}
 
-// translate plans the import. With nil for names it makes keys as 0.5.0 did, which had no named policies, groups or
-// terms.
+// translate plans the import: it turns MinIO's users and service accounts into keys, and its policies and groups into
+// named ones. If names is nil, it plans keys as 0.5.0 did, without named policies, groups or terms.
 func translate(a *assets, names *naming) *Export {
 	e := &Export{assets: a}
 	if names != nil {
@@ -112,24 +113,25 @@ func translate(a *assets, names *naming) *Export {
 	return e
 }
 
-// planAccounts plans the service accounts that need keys of their own. It returns the access keys of the others, by
-// user.
+// planAccounts decides what each service account becomes. One that needs a review is planned as a key of its own. The
+// others become further access keys of their users, and are returned by user.
 func (e *Export) planAccounts() (inheriting map[string][]metadata.AccessKey) {
-	a := e.assets
 	inheriting = map[string][]metadata.AccessKey{}
-	for _, name := range sortedNames(a.accounts) {
-		account := a.accounts[name]
-		accessKey := metadata.AccessKey{ID: name, Secret: account.SecretKey, Inactive: account.Status != "on"}
-		if a.isForeign(account) {
+	for _, name := range sortedNames(e.assets.accounts) {
+		account := e.assets.accounts[name]
+		if e.assets.isForeign(account) {
 			e.refuse(name, fmt.Sprintf("This service account of %q has rights from LDAP, OpenID Connect or "+
 				"former groups, which weedd cannot tell. Add a key for it with weedd s3 key add.", account.Parent))
 			continue
 		}
-		if e.shared != nil {
+		accessKey := metadata.AccessKey{ID: name, Secret: account.SecretKey, Inactive: account.Status != "on"}
+		if !e.hasOldForm() {
 			account, accessKey.Terms = e.withTerms(name, account)
 		}
-		if h := a.holderOfAccount(account, accessKey); len(h.doubts) > 0 {
-			e.add(h)
+		asOwnKey := e.assets.holderOfAccount(account, accessKey)
+		needsReview := len(asOwnKey.doubts) > 0
+		if needsReview {
+			e.add(asOwnKey)
 		} else {
 			inheriting[account.Parent] = append(inheriting[account.Parent], accessKey)
 		}
@@ -137,30 +139,31 @@ func (e *Export) planAccounts() (inheriting map[string][]metadata.AccessKey) {
 	return inheriting
 }
 
+// hasOldForm reports whether the keys are planned as 0.5.0 made them: with copies of their policies, and without terms.
+func (e *Export) hasOldForm() bool { return e.shared == nil }
+
 func sortedNames[V any](byName map[string]V) []string { return slices.Sorted(maps.Keys(byName)) }
 
-// withTerms returns the terms that a service account gets, and the account without what those take care of.
-// The policy stays with an account that needs a review, and so becomes a key of its own. Otherwise what its translation
-// has changed is noted here.
+// withTerms moves the expiry and the own policy of a service account into the terms of its access key. It returns those
+// terms, and the account with what is left. A policy that needs a review stays in the account, which then becomes a key
+// of its own.
 func (e *Export) withTerms(name string, account serviceAccount) (serviceAccount, metadata.Terms) {
 	terms := metadata.Terms{ServiceAccount: true, Title: account.Name, Description: account.Description}
-	if terms.Check() != nil {
+	if terms.Check() != nil { // weedd refuses the title or the description
 		terms = metadata.Terms{ServiceAccount: true}
 	}
 	if account.expires() {
-		terms.Expires, account.Expiration = account.Expiration.UTC(), &time.Time{}
+		terms.Expires = account.Expiration.UTC()
+		account.Expiration = &time.Time{} // never
 	}
-	own := account.ownPolicy()
-	hasStatements := own != nil && len(own.Statement) > 0
-	_, isOfUser := e.assets.users[account.Parent]
-	isExpiryKnown := account.Expiration != nil
-	if !hasStatements || !isOfUser || !isExpiryKnown || account.lacksVersion() {
+	if !account.hasOwnStatements() || e.assets.needsReviewAnyway(account) {
 		return account, terms
 	}
+	own := account.ownPolicy()
 	translation := miniopolicy.TranslateFor(account.Parent, name, *own)
-	narrowed := terms
-	narrowed.Policy, narrowed.Original = translation.Text(), own.String()
-	if len(translation.Doubts) > 0 || narrowed.Check() != nil {
+	withPolicy := terms
+	withPolicy.Policy, withPolicy.Original = translation.Text(), own.String()
+	if len(translation.Doubts) > 0 || withPolicy.Check() != nil {
 		return account, terms
 	}
 	account.SessionPolicy, account.Claims = nil, nil
@@ -168,20 +171,34 @@ func (e *Export) withTerms(name string, account serviceAccount) (serviceAccount,
 	if account.Status == "on" {
 		e.noteLosses("service account "+name, translation)
 	}
-	return account, narrowed
+	return account, withPolicy
 }
 
-// lacksVersion reports whether the account has a policy that MinIO 2025-01 obeys, and for which 2023-08 refuses all.
-func (account serviceAccount) lacksVersion() bool {
+// needsReviewAnyway reports whether a service account needs a review, however well its own policy can be translated.
+func (a *assets) needsReviewAnyway(account serviceAccount) bool {
+	_, isOfUser := a.users[account.Parent]
+	isExpiryUnknown := account.Expiration == nil
+	return !isOfUser || isExpiryUnknown || account.lacksVersion()
+}
+
+// hasOwnStatements reports whether the account has a policy of its own with at least one statement.
+func (account serviceAccount) hasOwnStatements() bool {
 	own := account.ownPolicy()
-	return own != nil && len(own.Statement) > 0 && own.Version == ""
+	return own != nil && len(own.Statement) > 0
+}
+
+// lacksVersion reports whether the account's own policy has statements, but no Version. MinIO 2025-01 obeys such a
+// policy, while 2023-08 refuses the account everything.
+func (account serviceAccount) lacksVersion() bool {
+	return account.hasOwnStatements() && account.ownPolicy().Version == ""
 }
 
 func (account serviceAccount) expires() bool {
 	return account.Expiration != nil && account.Expiration.Unix() > 0
 }
 
-// noteOwnPolicy notes how the policy that narrows a service account differs from the one at MinIO.
+// noteOwnPolicy notes how the policy that narrows a service account differs from the one at MinIO. A note that is among
+// the policy's warnings becomes a warning of the export too.
 func (e *Export) noteOwnPolicy(account string, p miniopolicy.Policy) {
 	notes, warnings := p.Notes, p.Warnings
 	asStored := metadata.KeyPolicy{Name: account, Text: p.Text()}
@@ -204,6 +221,7 @@ func (a *assets) isForeign(account serviceAccount) bool {
 		userHasLeft := func(group string) bool { return !slices.Contains(a.groups[group].Members, account.Parent) }
 		return slices.ContainsFunc(account.Groups, userHasLeft)
 	}
+	// Its parent is root, or has signed in at a provider. Only the latter has groups or further claims.
 	isOfProvider := func(claim string) bool { return !slices.Contains(localClaims, claim) }
 	return len(account.Groups) > 0 || slices.ContainsFunc(sortedNames(account.Claims), isOfProvider)
 }
@@ -234,37 +252,46 @@ func (a *assets) holderOfUser(name string) holder {
 	return h
 }
 
-// holderOfAccount returns a service account as a key of its own. Its doubts say why it cannot simply be an access key
-// of its user. If there are none, translate makes it one.
+// holderOfAccount returns the key that a service account would get of its own. If the result has no doubts, the account
+// needs no such key, and can be an access key of its user.
 func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.AccessKey) holder {
-	h := holder{name: accessKey.ID, policies: []miniopolicy.Policy{miniopolicy.OfRoot()}}
+	h := holder{name: accessKey.ID}
 	var parent holder
 	if _, isOfUser := a.users[account.Parent]; isOfUser {
 		parent = a.holderOfUser(account.Parent)
 		h.policies = parent.policies
 	} else {
+		h.policies = []miniopolicy.Policy{miniopolicy.OfRoot()}
 		h.doubts = append(h.doubts, fmt.Sprintf(doubtOfParent, account.Parent))
 	}
 	if own := account.ownPolicy(); own != nil {
 		translation := miniopolicy.TranslateFor(account.Parent, accessKey.ID, *own)
 		h.policies = []miniopolicy.Policy{miniopolicy.Narrowed(translation, h.policies)}
-		h.doubts = append(h.doubts, fmt.Sprintf(doubtOfOwnPolicy, account.Parent))
 	}
-	if account.lacksVersion() {
-		h.doubts = append(h.doubts, doubtOfVersion)
-	}
-	if account.Expiration == nil {
-		h.doubts = append(h.doubts, doubtOfUnknownExpiry)
-	} else if account.expires() {
-		h.doubts = append(h.doubts, fmt.Sprintf(doubtOfExpiry, account.Expiration.UTC().Format(time.RFC3339)))
-	}
-	if len(h.doubts) > 0 {
+	h.doubts = append(h.doubts, account.doubts()...)
+	if len(h.doubts) > 0 { // only a key of its own needs to repeat its user's doubts
 		h.doubts = append(h.doubts, parent.doubts...)
 	}
 	h.disabled = accessKey.Inactive || parent.disabled
-	accessKey.Inactive = false
+	accessKey.Inactive = false // the whole key is disabled instead
 	h.accessKeys = []metadata.AccessKey{accessKey}
 	return h
+}
+
+// doubts returns the reasons for a review that lie in the account's own policy and in its expiry.
+func (account serviceAccount) doubts() (doubts []string) {
+	if account.ownPolicy() != nil {
+		doubts = append(doubts, fmt.Sprintf(doubtOfOwnPolicy, account.Parent))
+	}
+	if account.lacksVersion() {
+		doubts = append(doubts, doubtOfVersion)
+	}
+	if account.Expiration == nil {
+		doubts = append(doubts, doubtOfUnknownExpiry)
+	} else if account.expires() {
+		doubts = append(doubts, fmt.Sprintf(doubtOfExpiry, account.Expiration.UTC().Format(time.RFC3339)))
+	}
+	return doubts
 }
 
 const (
@@ -283,57 +310,78 @@ const (
 		"From then on it must be disabled or removed."
 )
 
-// ownPolicy returns nil if the account has all rights of its user.
+// ownPolicy returns the policy that narrows the account, or nil if the account has all rights of its user.
 func (account serviceAccount) ownPolicy() *miniopolicy.Document {
-	switch d := account.SessionPolicy; {
-	case d == nil && account.Claims != nil && account.Claims["sa-policy"] != "inherited-policy":
-		return &miniopolicy.Document{}
-	case d == nil, d.IsBlank(): // what is left of a policy that was removed
+	if own := account.SessionPolicy; own != nil {
+		if own.IsBlank() { // what is left of a policy that was removed
+			return nil
+		}
+		return own
+	}
+	// An older MinIO exports no claims. There, an account without a policy always inherits.
+	inherits := account.Claims == nil || account.Claims["sa-policy"] == "inherited-policy"
+	if inherits {
 		return nil
 	}
-	return account.SessionPolicy
+	return &miniopolicy.Document{} // it has a policy that the export lacks, so it is allowed nothing
 }
 
-// add plans the key of a holder, or several if it has too many access keys for one.
+// add plans the key of a holder, or several keys if it has too many access keys for one.
 func (e *Export) add(h holder) {
 	e.note(h.notes...)
 	usable := e.refuseUnusable(h.accessKeys)
-	copies, doubts := e.policiesOf(h)
-	isOwnerless := e.shared != nil || h.allows("s3:CreateBucket") // 0.5.0 gave the setting only to such keys
-	if isOwnerless {
+	e.noteDifferentActions(h)
+	if e.isOwnerless(h) {
 		e.note("Keys get the setting --ownerless-buckets. " +
 			"So in a bucket that one creates it may do only what its policies allow, as at MinIO.")
 	}
 	for i, accessKeys := range slices.Collect(slices.Chunk(usable, metadata.MaxAccessKeysOfKey)) {
-		name, notesOnName := h.nameOfKey(i)
-		key := keyWith(name, accessKeys)
-		key.OwnerlessBuckets = isOwnerless
-		rights := e.rightsOf(h, name, copies, doubts)
-		if i > 0 && e.shared != nil { // 0.5.0 enabled such a key
-			rights.doubts = append(slices.Clone(rights.doubts), fmt.Sprintf(doubtOfFurtherKey, h.name))
-		}
-		if !h.disabled {
-			e.noteLossesOfKey(name, rights)
-		}
-		for _, p := range rights.inForce {
-			e.note(p.Notes...)
-			e.warn(p.Warnings...)
-		}
-		e.warn(rights.warnings...)
-		key.Attached, key.Groups = rights.attached, rights.groups
-		key.Disabled = h.disabled || len(rights.doubts) > 0
-		state, notesOnState := h.stateOfKey(name, rights)
-		e.keys = append(e.keys, plannedKey{
-			Key: key, Policies: rights.own, Whole: true,
-			copies: copies,
-			notes:  slices.Concat(rights.doubts, notesOnName, notesOnState, rights.warnings),
-			doubts: rights.doubts,
-			state:  state,
-		})
+		e.addKey(h, i, accessKeys)
 	}
 }
 
-// refuseUnusable returns the access keys that it has not refused.
+// isOwnerless reports whether the holder's keys get the setting --ownerless-buckets. All keys do, except that 0.5.0
+// gave it only to those that may create buckets.
+func (e *Export) isOwnerless(h holder) bool { return !e.hasOldForm() || h.allows("s3:CreateBucket") }
+
+// addKey plans the holder's key number i, from 0, with the given access keys.
+func (e *Export) addKey(h holder, i int, accessKeys []metadata.AccessKey) {
+	name, notesOnName := h.nameOfKey(i)
+	copies, doubts := h.copiesOfPolicies()
+	rights := e.rightsOf(h, name, copies, doubts)
+	isFurtherKey := i > 0
+	if isFurtherKey && !e.hasOldForm() { // 0.5.0 enabled such a key without a review
+		rights.doubts = append(slices.Clone(rights.doubts), fmt.Sprintf(doubtOfFurtherKey, h.name))
+	}
+	if !h.disabled {
+		e.noteLossesOfKey(name, rights)
+	}
+	e.noteRights(rights)
+
+	key := keyWith(name, accessKeys)
+	key.OwnerlessBuckets = e.isOwnerless(h)
+	key.Attached, key.Groups = rights.attached, rights.groups
+	key.Disabled = h.disabled || len(rights.doubts) > 0
+	state, notesOnState := h.stateOfKey(name, rights)
+	e.keys = append(e.keys, plannedKey{
+		Key: key, Policies: rights.own, Whole: true,
+		copies: copies,
+		notes:  slices.Concat(rights.doubts, notesOnName, notesOnState, rights.warnings),
+		doubts: rights.doubts,
+		state:  state,
+	})
+}
+
+// noteRights adds the notes and warnings about the policies of one key to those of the export.
+func (e *Export) noteRights(rights keyRights) {
+	for _, p := range rights.inForce {
+		e.note(p.Notes...)
+		e.warn(p.Warnings...)
+	}
+	e.warn(rights.warnings...)
+}
+
+// refuseUnusable reports the access keys that weedd cannot store as refused, and returns the others.
 func (e *Export) refuseUnusable(accessKeys []metadata.AccessKey) (usable []metadata.AccessKey) {
 	const advice = " Give its applications another with weedd s3 key add, or weedd s3 key access add."
 	for _, a := range accessKeys {
@@ -346,7 +394,7 @@ func (e *Export) refuseUnusable(accessKeys []metadata.AccessKey) (usable []metad
 	return usable
 }
 
-// nameOfKey returns the name of the holder's key i, from 0, and why that is not the holder's own.
+// nameOfKey returns the name of the holder's key number i, from 0. If that is not the holder's name, a note says why.
 func (h holder) nameOfKey(i int) (name string, notes []string) {
 	if i > 0 {
 		note := fmt.Sprintf("It has further service accounts of %q, since a key has at most %d access keys.",
@@ -362,10 +410,11 @@ func (h holder) nameOfKey(i int) (name string, notes []string) {
 	return name, nil
 }
 
-// keyWith returns a key with these access keys. If the first has terms, a hidden new one is put before it.
+// keyWith returns a key with these access keys. The first access key of a key cannot have terms. So if accessKeys[0]
+// has some, the key gets a hidden new first one, and all of accessKeys become further ones.
 func keyWith(name string, accessKeys []metadata.AccessKey) metadata.Key {
 	key := metadata.Key{Name: name, Further: accessKeys[1:]}.WithFirst(accessKeys[0])
-	if !accessKeys[0].Terms.IsZero() { // a first access key can have none
+	if !accessKeys[0].Terms.IsZero() {
 		key = key.WithFirst(metadata.NewAccessKey())
 		key.Hidden, key.Further = true, accessKeys
 	}
@@ -384,7 +433,8 @@ type keyRights struct {
 const warningOfCopies = "Key %s has copies of its policies, and is in no group, so it keeps its rights " +
 	"when you change a named policy or a group. weedd s3 key policy remove takes a copy away."
 
-// rightsOf shares the holder's policies if the key can. Otherwise it gives it the copies, with their doubts.
+// rightsOf returns the rights of one of the holder's keys. The key shares the named policies and groups if it can.
+// Otherwise it gets the copies of its policies, and the doubts that go with those.
 func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy, doubts []string) keyRights {
 	if s, can := e.share(h, keyName); can {
 		return keyRights{
@@ -397,7 +447,8 @@ func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy,
 		}
 	}
 	warnings := metadata.DenialWarnings(keyName, copies)
-	if e.shared != nil && h.isUser && len(copies) > 0 {
+	shouldHaveShared := !e.hasOldForm() && h.isUser
+	if shouldHaveShared && len(copies) > 0 {
 		warnings = append(warnings, fmt.Sprintf(warningOfCopies, keyName))
 	}
 	return keyRights{
@@ -435,8 +486,9 @@ const unfit = "It has no policies, because they do not fit into one key."
 
 func isAboutUnfit(doubt string) bool { return strings.HasPrefix(doubt, unfit) }
 
-// policiesOf returns the policies of a holder's key, sorted by name, and all reasons for a review.
-func (e *Export) policiesOf(h holder) (policies []metadata.KeyPolicy, doubts []string) {
+// copiesOfPolicies returns the holder's policies as those of a single key, sorted by name, and all reasons for a
+// review. If the policies do not fit into one key, it returns none, and that is a further reason.
+func (h holder) copiesOfPolicies() (policies []metadata.KeyPolicy, doubts []string) {
 	doubts = h.doubts
 	for _, p := range h.policies {
 		doubts = slices.Concat(doubts, p.Doubts)
@@ -444,6 +496,15 @@ func (e *Export) policiesOf(h holder) (policies []metadata.KeyPolicy, doubts []s
 			policies = append(policies, metadata.KeyPolicy{Name: miniopolicy.NameFor(p.Name), Text: p.Text()})
 		}
 	}
+	if err := metadata.CheckKeyPolicies(policies); err != nil {
+		return nil, append(doubts, unfit+" "+err.Error()+" Create shorter ones with mc admin policy, and attach them.")
+	}
+	slices.SortFunc(policies, func(a, b metadata.KeyPolicy) int { return strings.Compare(a.Name, b.Name) })
+	return policies, doubts
+}
+
+// noteDifferentActions notes the holder's actions that allow less or more here than at MinIO.
+func (e *Export) noteDifferentActions(h holder) {
 	if h.allows("s3:PutObject") {
 		e.note("In a bucket that is not like MinIO, an upload with a public ACL needs s3:PutObjectAcl, " +
 			"which no imported key has, and one with tags needs s3:PutObjectTagging.")
@@ -454,26 +515,34 @@ func (e *Export) policiesOf(h holder) (policies []metadata.KeyPolicy, doubts []s
 		e.note(wider)
 		e.warn(wider)
 	}
-	if err := metadata.CheckKeyPolicies(policies); err != nil {
-		return nil, append(doubts, unfit+" "+err.Error()+" Create shorter ones with mc admin policy, and attach them.")
-	}
-	slices.SortFunc(policies, func(a, b metadata.KeyPolicy) int { return strings.Compare(a.Name, b.Name) })
-	return policies, doubts
 }
 
 // noteStrangers reports the policies that are attached to users and groups of an identity provider.
 func (e *Export) noteStrangers(a *assets) {
-	users, groups := maps.Clone(a.userPolicies), map[string]mapping{}
-	maps.Copy(groups, a.groupPolicies)
-	maps.Copy(groups, a.stsGroups) // older releases repeat their own groups there
-	maps.DeleteFunc(users, func(name string, _ mapping) bool { return a.users[name] != user{} })
-	maps.DeleteFunc(groups, func(name string, _ mapping) bool { return a.groups[name].Status != "" })
-	for _, mappings := range []map[string]mapping{users, groups, a.stsUsers} {
+	for _, mappings := range []map[string]mapping{a.policiesOfUnknownUsers(), a.policiesOfUnknownGroups(), a.stsUsers} {
 		for _, name := range sortedNames(mappings) {
 			e.note(fmt.Sprintf("%q has the policies %q, but gets no key, since it signs in through LDAP, "+
 				"OpenID Connect or STS. For OpenID Connect see weedd s3 key trust.", name, mappings[name].Policy))
 		}
 	}
+}
+
+// policiesOfUnknownUsers returns the policies that are attached to users who are not MinIO's own.
+func (a *assets) policiesOfUnknownUsers() map[string]mapping {
+	isOwn := func(name string, _ mapping) bool { return a.users[name] != user{} }
+	users := maps.Clone(a.userPolicies)
+	maps.DeleteFunc(users, isOwn)
+	return users
+}
+
+// policiesOfUnknownGroups returns the policies that are attached to groups which are not MinIO's own.
+func (a *assets) policiesOfUnknownGroups() map[string]mapping {
+	isOwn := func(name string, _ mapping) bool { return a.groups[name].Status != "" }
+	groups := map[string]mapping{}
+	maps.Copy(groups, a.groupPolicies)
+	maps.Copy(groups, a.stsGroups) // older releases repeat their own groups there
+	maps.DeleteFunc(groups, isOwn)
+	return groups
 }
 
 func (e *Export) note(sentences ...string) { e.notes = append(e.notes, sentences...) }

@@ -56,8 +56,9 @@ func (k storedKey) originTags(source, state string) []metadata.Pair {
 	}
 }
 
-// digest covers what an import sets, except the state. It leaves out the secrets, which could be guessed from it. A
-// further access key with a new secret has a new time.
+// digest returns a hash of what an import sets in a key, apart from its state, so that a later edit shows. It leaves
+// out the secrets, which could be guessed from a hash. A further access key that gets a new secret shows all the same,
+// by its new time of creation.
 func (k storedKey) digest() string {
 	parts := []string{fmt.Sprintln(k.AccessKey, k.Hidden, k.Inactive, k.OwnerlessBuckets)}
 	for _, a := range k.Further {
@@ -78,29 +79,43 @@ func digestOf(parts []string) string {
 
 // hasOwnSettings reports whether the key has a setting or a tag that no import gives.
 func (k storedKey) hasOwnSettings() bool {
-	k.Tags = otherTags(k.Key)
-	asImported := metadata.Key{
+	withoutOrigin := k.Key
+	withoutOrigin.Tags = otherTags(k.Key)
+	onlyImportable := metadata.Key{
 		Disabled: k.Disabled, OwnerlessBuckets: k.OwnerlessBuckets, Attached: k.Attached, Groups: k.Groups,
 	}
-	return !k.HasSettingsOf(&asImported)
+	return !withoutOrigin.HasSettingsOf(&onlyImportable)
 }
 
 // IsUnedited reports whether the answer to Query.GetKey has a key as an import has left it.
 func IsUnedited(a metadata.Answer) bool { return storedKey{*a.Key, a.Policies}.isUnedited() }
 
-// isUnedited reports whether the key is as an import has left it. Enabling it after a review is no edit.
+// isUnedited reports whether the key is as an import has left it.
 func (k storedKey) isUnedited() bool {
+	if k.wasSwitched() || k.hasOwnSettings() {
+		return false
+	}
+	return k.digest() == tagOf(k.Key, metadata.ImportDigestTag)
+}
+
+// wasSwitched reports whether the operator has enabled or disabled the key since its import. Enabling it after a review
+// does not count.
+func (k storedKey) wasSwitched() bool {
 	state := tagOf(k.Key, stateTag)
-	keepsState := strings.HasPrefix(state, inReview) || k.Disabled == (state == disabled)
-	return keepsState && !k.hasOwnSettings() && k.digest() == tagOf(k.Key, metadata.ImportDigestTag)
+	if strings.HasPrefix(state, inReview) {
+		return false
+	}
+	wasLeftDisabled := state == disabled
+	return k.Disabled != wasLeftDisabled
 }
 
 // looksImported reports whether a key has the form that the import of 0.5.0 gave it. That release set no tags.
 func (k storedKey) looksImported() bool {
 	hasLaterFeatures := len(k.Tags)+len(k.Attached)+len(k.Groups) > 0
-	if hasLaterFeatures || k.Name != miniopolicy.NameFor(k.AccessKey) || k.hasOwnSettings() {
+	if hasLaterFeatures || k.hasOwnSettings() {
 		return false
 	}
+	isNamedAfterAccessKey := k.Name == miniopolicy.NameFor(k.AccessKey)
 	isHandwritten := func(p metadata.KeyPolicy) bool { return !miniopolicy.IsTranslation(p.Text) }
-	return !slices.ContainsFunc(k.policies, isHandwritten)
+	return isNamedAfterAccessKey && !slices.ContainsFunc(k.policies, isHandwritten)
 }

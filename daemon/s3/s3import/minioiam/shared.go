@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"weedd/daemon/s3/access/manage"
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/minio/miniopolicy"
@@ -22,8 +21,8 @@ type names struct {
 	taken    map[string]bool
 }
 
-// choose returns the name for a policy or a group of MinIO. That is its own, unless the store has it, or it is
-// reserved.
+// choose returns the name in the store for a policy or a group of MinIO. The choice of an earlier run holds. Otherwise
+// it is the first of NAME, NAME-minio, NAME-minio-2 and so on that is neither taken nor reserved.
 func (n *names) choose(name string, isReserved func(string) bool) string {
 	if chosen := n.imported[name]; chosen != "" {
 		return chosen
@@ -31,12 +30,15 @@ func (n *names) choose(name string, isReserved func(string) bool) string {
 	base := miniopolicy.NameFor(name)
 	chosen := base
 	for i := 1; n.taken[chosen] || isReserved(chosen); i++ {
-		chosen = strings.TrimSuffix(fmt.Sprintf("%s-minio-%d", base, i), "-1")
+		chosen = base + "-minio"
+		if i > 1 {
+			chosen += fmt.Sprintf("-%d", i)
+		}
 	}
 	return chosen
 }
 
-// hasOther reports whether the source has something of a name, which is not own.
+// hasOther reports whether name belongs to an entry of byName other than the one that is named own.
 func hasOther[V any](byName map[string]V, name, own string) bool {
 	_, has := byName[name]
 	return has && name != own
@@ -60,18 +62,21 @@ func (e *Export) planShared(n *naming) {
 	e.planGroups(&n.groups)
 }
 
+// planPolicies translates each of MinIO's policies, and chooses its name in the store. It leaves out a policy that the
+// store would refuse.
 func (e *Export) planPolicies(n *names) {
-	a := e.assets
-	builtIn := map[string]string{}
+	atMinIO := e.assets.policies
+	builtInText := map[string]string{} // by name
 	for _, p := range metadata.BuiltInPolicies() {
-		builtIn[p.Name] = p.Text
+		builtInText[p.Name] = p.Text
 	}
-	for _, name := range sortedNames(a.policies) {
-		p := plannedPolicy{translation: miniopolicy.Translate(name, a.policies[name])}
-		p.Name, p.Text, p.Original = name, p.translation.Text(), a.policies[name].String()
-		if builtIn[name] != p.Text {
-			isReserved := func(other string) bool {
-				return metadata.IsBuiltIn(other) || hasOther(a.policies, other, name)
+	for _, name := range sortedNames(atMinIO) {
+		p := plannedPolicy{translation: miniopolicy.Translate(name, atMinIO[name])}
+		p.Name, p.Text, p.Original = name, p.translation.Text(), atMinIO[name].String()
+		equalsBuiltIn := builtInText[name] == p.Text // then it keeps that name, and is not stored
+		if !equalsBuiltIn {
+			isReserved := func(candidate string) bool {
+				return metadata.IsBuiltIn(candidate) || hasOther(atMinIO, candidate, name)
 			}
 			p.Name = n.choose(name, isReserved)
 		}
@@ -103,7 +108,8 @@ func (e *Export) planGroups(n *names) {
 	}
 }
 
-// attachedOf returns the policies of a mapping that exist at MinIO, and whether one key or group can have them all.
+// attachedOf returns the policies of a mapping that exist at MinIO. fits says that a key or a group can have them all:
+// each comes as a named policy, and they are not too many.
 func (e *Export) attachedOf(m mapping) (attached []string, fits bool) {
 	for name := range strings.SplitSeq(m.Policy, ",") {
 		name = strings.TrimSpace(name)
@@ -112,7 +118,8 @@ func (e *Export) attachedOf(m mapping) (attached []string, fits bool) {
 		}
 	}
 	isLeftOut := func(name string) bool { return e.shared.policies[name].Name == "" }
-	return attached, len(attached) <= metadata.MaxAttached && !slices.ContainsFunc(attached, isLeftOut)
+	fits = len(attached) <= metadata.MaxAttached && !slices.ContainsFunc(attached, isLeftOut)
+	return attached, fits
 }
 
 // namesOf returns the names that policies of MinIO have in the store, sorted.
@@ -120,7 +127,7 @@ func (s *shared) namesOf(policies []string) (list []string) {
 	for _, name := range policies {
 		list = append(list, s.policies[name].Name)
 	}
-	return manage.With(list, nil, nil)
+	return sortedOnce(list)
 }
 
 // share is what a key has in place of copies of its user's policies.
@@ -130,31 +137,46 @@ type share struct {
 	translations     []miniopolicy.Policy // of all its policies
 }
 
-// share reports whether the key of a holder can share its policies. It cannot beyond the limits, or if
-// a policy would take the key's name for another than the user's.
-func (e *Export) share(h holder, keyName string) (s share, can bool) {
-	if e.shared == nil || !h.isUser {
-		return s, false
+// share returns the named policies and groups that the key of a holder gets. ok is false if the key needs copies
+// instead: if the holder is no user, if one of its policies or groups does not come, or if there are too many. A
+// renamed key also needs copies of policies that depend on the user's name.
+func (e *Export) share(h holder, keyName string) (s share, ok bool) {
+	if e.hasOldForm() || !h.isUser {
+		return share{}, false
 	}
-	own, can := e.attachedOf(e.assets.userPolicies[h.name])
-	all := own
-	for _, name := range e.assets.groupsOf(h.name) {
-		g, comes := e.shared.groups[name]
-		can = can && comes
-		s.groups = append(s.groups, g.Name)
-		ofGroup, _ := e.attachedOf(e.assets.groupPolicies[name])
-		all = slices.Concat(all, ofGroup)
+	own, fits := e.attachedOf(e.assets.userPolicies[h.name])
+	if !fits {
+		return share{}, false
 	}
+	groups, ofGroups, allCome := e.sharedGroupsOf(h.name)
+	if !allCome || len(groups) > metadata.MaxGroupsOfKey {
+		return share{}, false
+	}
+	s = share{attached: e.shared.namesOf(own), groups: groups}
 	isRenamed := keyName != h.name
-	for _, name := range manage.With(all, nil, nil) {
+	for _, name := range sortedOnce(slices.Concat(own, ofGroups)) {
 		p := e.shared.policies[name]
-		if can && isRenamed && p.translation.DependsOnName() {
-			can = false
+		if isRenamed && p.translation.DependsOnName() {
+			return share{}, false
 		}
 		s.add(p)
 	}
-	s.attached, s.groups = e.shared.namesOf(own), manage.With(s.groups, nil, nil)
-	return s, can && len(s.groups) <= metadata.MaxGroupsOfKey
+	return s, true
+}
+
+// sharedGroupsOf returns a user's groups by their names in the store, and the policies of those groups by their names
+// at MinIO. If one of the groups does not come, it returns nothing.
+func (e *Export) sharedGroupsOf(user string) (groups, policies []string, allCome bool) {
+	for _, name := range e.assets.groupsOf(user) {
+		g, comes := e.shared.groups[name]
+		if !comes {
+			return nil, nil, false
+		}
+		groups = append(groups, g.Name)
+		attached, _ := e.attachedOf(e.assets.groupPolicies[name]) // they fit, since the group comes
+		policies = append(policies, attached...)
+	}
+	return sortedOnce(groups), policies, true
 }
 
 func (s *share) add(p plannedPolicy) {
@@ -167,12 +189,12 @@ func (s *share) add(p plannedPolicy) {
 	}
 }
 
-// groupsOf returns the groups of a user, sorted.
+// groupsOf returns the groups of a user, sorted. The first call builds the index of all users' groups.
 func (a *assets) groupsOf(user string) []string {
 	if a.memberships == nil {
 		a.memberships = map[string][]string{}
 		for _, name := range sortedNames(a.groups) {
-			for _, member := range manage.With(a.groups[name].Members, nil, nil) {
+			for _, member := range sortedOnce(a.groups[name].Members) {
 				a.memberships[member] = append(a.memberships[member], name)
 			}
 		}
@@ -180,7 +202,7 @@ func (a *assets) groupsOf(user string) []string {
 	return a.memberships[user]
 }
 
-// digest covers all that the source has of policies and groups, but their members.
+// digest returns a hash of all policies and groups. It leaves out the members of the groups.
 func (s *shared) digest() string {
 	var parts []string
 	for _, name := range sortedNames(s.policies) {
