@@ -39,7 +39,7 @@ func (m *Import) Prove(ctx context.Context) (checks []Check, _ error) {
 	return checks, cmp.Or(err, m.checkNoneFailed())
 }
 
-// Compare checks all buckets, also the finished ones. It changes no object or setting. It only saves the problems of
+// Compare checks all buckets, also the finished ones. It changes no object or setting. It saves what it finds about
 // an unfinished bucket in that bucket's record.
 func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 	for _, b := range m.Buckets {

@@ -155,5 +155,5 @@ func (c *comparison) mustComeUnchanged(name, value string) bool {
 	if isOfServer || value == "" {
 		return false
 	}
-	return objects.IsMetaHeader(name) && !isRecoded(name, value) // a pass has reported the others
+	return objects.IsMetaHeader(name) && !isRecoded(name, value)
 }

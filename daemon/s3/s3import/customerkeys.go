@@ -224,7 +224,7 @@ func (t *transfer) writeEncryptedWhole(ctx context.Context, target admincall.Imp
 	return err
 }
 
-// writeEncryptedParts stores the version as an upload in parts. It drops that upload after a failure.
+// writeEncryptedParts stores the version as an upload in parts. It drops that upload if a part fails.
 func (t *transfer) writeEncryptedParts(ctx context.Context, target admincall.ImportedVersion, parts []part) error {
 	target.PartCount = len(parts)
 	u, err := fetch(ctx, func() (*admincall.ImportedUpload, error) { return t.beginFreshUpload(ctx, target) })

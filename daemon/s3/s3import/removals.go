@@ -49,7 +49,8 @@ func (s sizes) isMassRemoval(removed amount, listed listingSize) bool {
 	return removed.versions > 0 && s.hasLostMostOfPeak(removed, listed)
 }
 
-// hasLostMostOfPeak reports whether the source lists less than half of the most that the bucket has had.
+// hasLostMostOfPeak reports whether the source has lost over half of the most that the bucket has had, and more than
+// a few versions.
 func (s sizes) hasLostMostOfPeak(removed amount, listed listingSize) bool {
 	lost := amount{
 		versions: max(s.Peak-listed.versions, removed.versions), // new versions may make up for lost ones
@@ -72,7 +73,8 @@ func (a amount) isMostOf(versions, bytes int64) bool {
 }
 
 // guardRemovals protects the bucket against a mass removal in its next pass: it sets p.IsMassRemoval, and b.sizes, by
-// which that judges. A new bucket gets no guard. Nor does the first whole pass, if the operator has allowed a removal.
+// which that judges. A bucket that weedd does not have yet gets no guard. Nor does the first whole pass, if the
+// operator has allowed a removal.
 func (m *Import) guardRemovals(ctx context.Context, b *Bucket, p *Pass) error {
 	isAllowed := m.AllowsMassRemoval && !b.isCopied
 	if isAllowed || b.stored == nil {
