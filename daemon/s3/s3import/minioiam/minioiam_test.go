@@ -189,6 +189,18 @@ func TestWhatTheImportDidNotCreateIsNeitherReplacedNorJoined(t *testing.T) {
 	}
 }
 
+func TestALongNameThatIsTakenGetsOneThatFits(t *testing.T) {
+	long := strings.Repeat("g", 64)
+	n := names{taken: map[string]bool{long: true, "short": true}}
+	isReserved := func(string) bool { return false }
+	if got := n.choose(long, isReserved); got == long || len(got) > len(long) {
+		t.Errorf("a long name became %q", got)
+	}
+	if got := n.choose("short", isReserved); got != "short-minio" {
+		t.Errorf("a short name became %q", got)
+	}
+}
+
 func TestARenamedUserKeepsItsFolder(t *testing.T) {
 	l := newLab(t)
 	l.apply(exportWith(t, files{

@@ -30,10 +30,11 @@ func (n *names) choose(name string, isReserved func(string) bool) string {
 	base := miniopolicy.NameFor(name)
 	chosen := base
 	for i := 1; n.taken[chosen] || isReserved(chosen); i++ {
-		chosen = base + "-minio"
+		suffix := "-minio"
 		if i > 1 {
-			chosen += fmt.Sprintf("-%d", i)
+			suffix += fmt.Sprintf("-%d", i)
 		}
+		chosen = miniopolicy.NameFor(base + suffix) // the suffix may make it too long
 	}
 	return chosen
 }
