@@ -28,25 +28,26 @@ func (a *absences) noteAlive(members []cluster.Node, now time.Time) {
 	}
 }
 
-// longAbsent says for each volume server and master of v whether gossip has not seen it for longAbsence. It
-// returns nil while the term, which began at began, is younger than that.
-func (a *absences) longAbsent(v *cluster.View, began, now time.Time) map[volume.NodeID]bool {
-	if now.Sub(began) < longAbsence {
+// longAbsent says for each volume server and master of v whether gossip has not seen it for longAbsence. It leaves
+// out the nodes on a host's disks, which are given up by other commands. It returns nil while the term is too young
+// to know.
+func (a *absences) longAbsent(v *cluster.View, termBegan, now time.Time) map[volume.NodeID]bool {
+	if now.Sub(termBegan) < longAbsence {
 		return nil
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	out := map[volume.NodeID]bool{}
+	absent := map[volume.NodeID]bool{}
 	for _, n := range v.Nodes {
-		out[n.ID] = now.Sub(a.lastAliveAt[n.ID]) >= longAbsence
+		absent[n.ID] = now.Sub(a.lastAliveAt[n.ID]) >= longAbsence
 	}
 	for _, m := range v.Masters {
-		out[m.ID] = now.Sub(a.lastAliveAt[m.ID]) >= longAbsence
+		absent[m.ID] = now.Sub(a.lastAliveAt[m.ID]) >= longAbsence
 	}
-	for _, d := range v.Disks.Members() { // it is given up by other commands
-		delete(out, d.Node)
+	for _, d := range v.Disks.Members() {
+		delete(absent, d.Node)
 	}
-	return out
+	return absent
 }
 
 // withGiveUpHint adds to p the command that gives up the node called name, in case it never returns.

@@ -214,9 +214,9 @@ func adoptionProblem(vol placement.Volume) (cluster.ViewProblem, bool) {
 		vol.Entry.Volume, h.Node), true
 }
 
-// changedFilesProblems says what to do when another program has written to copies that the
-// cluster counts on, for example after SeaweedFS has run on the files. Damage near their ends can look the same.
-// A store with S3 must keep its data directory, which has the metadata.
+// changedFilesProblems reports copies that another program has written to, as when SeaweedFS has run on the files.
+// Damage near the end of a copy can look the same. Adopting the files again needs a new data directory, so it is not
+// advised for a store with S3, whose metadata is in that directory.
 func changedFilesProblems(volumes []placement.Volume, hasS3 bool) []cluster.ViewProblem {
 	isChanged := func(c placement.Copy) bool { return c.Report.Changed && c.Report.State == volume.CopyLost }
 	n := 0
@@ -242,8 +242,8 @@ func changedFilesProblems(volumes []placement.Volume, hasS3 bool) []cluster.View
 
 const saveChangedFiles = "if no other copy replaces a changed one, save its files with weedd volume export"
 
-// adviseOnUnusedFiles puts a step before all advice to give up a volume, while one may have a copy that was changed, or
-// could not be opened.
+// adviseOnUnusedFiles puts a step before all advice to give up a volume, while a node has files that it could not open,
+// or that another program has changed. Those files may have the volume's data.
 func adviseOnUnusedFiles(problems []cluster.ViewProblem) {
 	if hasProblem(problems, filesUnusable) {
 		precedeGivingUp(problems, "the files that are set aside may have this data, so first remove that cause if you can")

@@ -36,14 +36,15 @@ func (a *adviser) coveringDrain(node volume.NodeID, dir string) (cluster.ViewDra
 	return cluster.ViewDrain{}, false
 }
 
-// address names a volume server in a command: by its mount point or its address, unless that may mean another one.
+// address returns the argument that names a volume server in an advised command. That is its mount point if it is on
+// a host's disk, and otherwise its URL. If another server has the same URL, it is the server's id.
 func (a *adviser) address(id volume.NodeID) string {
 	if d, ok := a.view.FindDisk(id); ok {
 		return d.ArgumentFor(id)
 	}
 	url := a.url(id)
-	hasItToo := func(n cluster.ViewNode) bool { return n.ID != id && n.URL == url && n.ReplacedBy == "" }
-	if slices.ContainsFunc(a.view.Nodes, hasItToo) {
+	sharesURL := func(n cluster.ViewNode) bool { return n.ID != id && n.URL == url && n.ReplacedBy == "" }
+	if slices.ContainsFunc(a.view.Nodes, sharesURL) {
 		return string(id)
 	}
 	return url
@@ -55,7 +56,8 @@ func (a *adviser) masterArgument(m cluster.ViewMaster) string {
 	hasItToo := func(o cluster.ViewMaster) bool { return o.ID != m.ID && o.Address == m.Address }
 	shared := slices.ContainsFunc(a.view.Masters, hasItToo)
 	_, isOnDisk := a.view.FindDisk(m.ID)
-	if m.ID != "" && (shared || m.Address == "" || isOnDisk) {
+	isAddressUnusable := m.Address == "" || shared || isOnDisk
+	if isAddressUnusable && m.ID != "" {
 		return string(m.ID)
 	}
 	return m.Address
@@ -144,79 +146,92 @@ func (a *adviser) adviseOnStuckDrain(p cluster.ViewProblem, d cluster.ViewDrain)
 	return withFirstStep(p, "%s; or give up the drain with weedd drain --undo %s", addSpaceAdvice, place)
 }
 
-// blockingProblem reports whether a volume cannot be copied at all, whatever the destination. p then has the
-// advice that makes it copyable again. p is empty if the volume no longer exists.
-func (a *adviser) blockingProblem(id volume.ID) (p cluster.ViewProblem, blocked bool) {
-	found := findVolume(a.observed, id)
-	if found == nil { // it was deleted since the drains were counted
-		return p, true
+// blockingProblem reports whether a volume cannot be copied at all, whatever the destination. If so, cause has the
+// advice that makes the volume copyable again. A volume that no longer exists counts as blocked, without advice.
+func (a *adviser) blockingProblem(id volume.ID) (cause cluster.ViewProblem, blocked bool) {
+	vol := findVolume(a.observed, id)
+	if vol == nil { // it was deleted since the drains were counted
+		return cluster.ViewProblem{}, true
 	}
-	vol, shown := *found, a.alive.show(found)
 	if vol.Entry.Unsure || vol.Entry.Fork != nil { // it waits for the end of a recovery, or for a merge
-		return withFirstStep(p,
+		return withFirstStep(cluster.ViewProblem{},
 			"first fix the problem that is listed for volume %d; weedd explain %[1]d has the details", id), true
 	}
-	own, _ := volumeProblem(vol, shown)
-	for _, p := range append(missingPartProblems(shown), own) {
-		if t := problemType(p.Type); t == shardsTooFew || t == volumeUnreadable || t == primaryDown {
-			return a.adviseOnVolume(p, vol), true
+	shown := a.alive.show(vol)
+	problems := missingPartProblems(shown)
+	if p, ok := volumeProblem(*vol, shown); ok {
+		problems = append(problems, p)
+	}
+	for _, p := range problems {
+		if isOfType(p, shardsTooFew, volumeUnreadable, primaryDown) {
+			return a.adviseOnVolume(p, *vol), true
 		}
 	}
-	return p, false
+	return cluster.ViewProblem{}, false
 }
 
-// adviseOnFullDisk advises on a full disk. The leader relieves it by itself wherever another
-// disk has space, so weedd balance helps only by ending a pause.
+// adviseOnFullDisk adds advice to the problem p of a full disk. The leader moves volumes off it by itself wherever
+// another disk has space, so weedd balance is advised only to end a pause. If no move is planned, the advice follows
+// from why the disk is full.
 func (a *adviser) adviseOnFullDisk(p cluster.ViewProblem, node volume.NodeID, dir string) cluster.ViewProblem {
 	movesOff := func(m cluster.ViewMove) bool { return m.From == node && m.FromDir == dir }
-	switch {
-	case !slices.ContainsFunc(a.view.Balance.Moves, movesOff):
-		at := placement.Location{Node: node, Dir: dir}
-		i := slices.IndexFunc(a.causes, func(c fullCause) bool { return c.at == at })
-		if i < 0 {
-			return withFirstStep(p, freeSpaceAdvice)
+	if slices.ContainsFunc(a.view.Balance.Moves, movesOff) {
+		if a.paused {
+			return withCommand(p, "", "weedd balance")
 		}
-		return a.causes[i].addTo(p)
-	case a.paused:
-		return withCommand(p, "", "weedd balance")
+		p.What += "; volumes are being moved off it"
+		return p
 	}
-	p.What += "; volumes are being moved off it"
-	return p
+	for _, cause := range a.causes {
+		if cause.at == (placement.Location{Node: node, Dir: dir}) {
+			return cause.addTo(p)
+		}
+	}
+	return withFirstStep(p, freeSpaceAdvice)
 }
 
-// adviseOnVolume adds advice to the problem p of a volume that lacks copies: start a node that is down and has
-// one. If there is no such node, only an unreadable volume gets advice. The others are repaired, or another
+// adviseOnVolume adds advice to the problem p of a volume that lacks copies or shards. An unwritable or degraded
+// volume gets advice only if a node with one of its copies is down. Otherwise it is repaired by itself, or another
 // problem says why not.
 func (a *adviser) adviseOnVolume(p cluster.ViewProblem, vol placement.Volume) cluster.ViewProblem {
-	t, id := problemType(p.Type), vol.Entry.Volume
-	if t == shardsTooFew {
+	switch problemType(p.Type) {
+	case shardsTooFew:
 		return a.adviseOnShards(p, vol)
-	}
-	if t != volumeUnreadable && t != volumeUnwritable && t != volumeDegraded {
-		return p
-	}
-	holders := vol.Entry.InSync
-	if t != volumeUnreadable { // a joining copy helps only if it has a copy in sync to catch up from
-		holders = slices.Concat(holders, vol.Entry.Joining)
-	}
-	for _, h := range holders {
-		if n, ok := a.expectedBack(h.Node); ok {
-			return a.adviseOnDownServer(p, n)
-		}
-	}
-	if t != volumeUnreadable {
-		return p
-	}
-	p = a.adviseOnRescue(p, id)
-	for _, h := range vol.Entry.Joining {
-		if _, ok := a.expectedBack(h.Node); ok {
-			return withStartFirst(p, a.address(h.Node), returnSavesOlder)
+	case volumeUnreadable:
+		return a.adviseOnUnreadable(p, vol.Entry)
+	case volumeUnwritable, volumeDegraded:
+		if down, ok := a.firstExpectedBack(slices.Concat(vol.Entry.InSync, vol.Entry.Joining)); ok {
+			return a.adviseOnDownServer(p, down)
 		}
 	}
 	return p
 }
 
-// adviseOnShards replaces the advice to give up a volume with too few shards, if a disk in the wrong host has more.
+// adviseOnUnreadable adds advice to the problem p of an unreadable volume: start a node that has a copy in sync, or
+// else rescue the volume. A joining copy is behind, so starting its node only comes before the rescue.
+func (a *adviser) adviseOnUnreadable(p cluster.ViewProblem, e *volume.Entry) cluster.ViewProblem {
+	if down, ok := a.firstExpectedBack(e.InSync); ok {
+		return a.adviseOnDownServer(p, down)
+	}
+	p = a.adviseOnRescue(p, e.Volume)
+	if down, ok := a.firstExpectedBack(e.Joining); ok {
+		return withStartFirst(p, a.address(down.ID), returnSavesOlder)
+	}
+	return p
+}
+
+// firstExpectedBack returns the first of the holders' volume servers that is down and expected to return.
+func (a *adviser) firstExpectedBack(holders []volume.Holder) (_ cluster.ViewNode, found bool) {
+	for _, h := range holders {
+		if n, ok := a.expectedBack(h.Node); ok {
+			return n, true
+		}
+	}
+	return cluster.ViewNode{}, false
+}
+
+// adviseOnShards adds advice to the problem p of a volume with too few shards. More shards may lie unused on a node
+// that serves another copy of the volume. The advice is then to move their disk, instead of giving the volume up.
 func (a *adviser) adviseOnShards(p cluster.ViewProblem, vol placement.Volume) cluster.ViewProblem {
 	s, ok := placement.ShardsBesideAnotherCopy(a.observed, &vol)
 	if !ok {
@@ -262,8 +277,8 @@ const allLostAdvice = "bring back a disk or data directory that has a copy in sy
 // maxForgetVolumes bounds the volumes that one advised command names.
 const maxForgetVolumes = 20
 
-// howToStopForRecovery is the step before a recovery of the leader. Other masters that kept their state would go on
-// without it. Those on the disks of one host set their state aside by themselves.
+// howToStopForRecovery returns the step that comes before weedd recover. The other masters must lose their raft state,
+// or they would go on without the recovered one. Masters on the disks of one host set their state aside by themselves.
 func howToStopForRecovery(v *cluster.View) string {
 	if v.IsOnlyDisks() {
 		return "stop weedd on this host (see weedd recover --help)"
@@ -271,38 +286,47 @@ func howToStopForRecovery(v *cluster.View) string {
 	return "stop weedd on all masters, and move the directory raft away on all but this one (see weedd recover --help)"
 }
 
-// unsureProblem returns the problem of the volumes that wait since the masters were recovered.
-func (a *adviser) unsureProblem(w placement.UnsureStatus) cluster.ViewProblem {
+// unsureProblem reports the volumes that have been waiting since the masters were recovered, with advice on what they
+// wait for.
+func (a *adviser) unsureProblem(unsure placement.UnsureStatus) cluster.ViewProblem {
 	p := errorProblem(volumesUnsure, "%s %s been waiting since the masters were recovered: %s",
-		volume.Count(w.Count, "volume"), volume.Agree(w.Count, "has", "have"), w.Why)
-	var names []string
+		volume.Count(unsure.Count, "volume"), volume.Agree(unsure.Count, "has", "have"), unsure.Why)
 	switch {
-	case len(w.Without) > 0: // they wait for these nodes
-		for _, id := range w.Without {
-			names = append(names, string(id)) // an address may belong to another node by now
+	case len(unsure.Without) > 0:
+		return adviseOnAwaitedNodes(p, a.view, unsure.Without)
+	case len(unsure.Forget) > 0: // no node has a usable copy of these
+		var ids []string
+		for _, id := range unsure.Forget[:min(len(unsure.Forget), maxForgetVolumes)] {
+			ids = append(ids, id.String())
 		}
-		p = withFirstStep(p, "start those nodes with all their disks, and nothing else is needed; "+
-			"only if a missing node or disk is permanently lost, %s", howToStopForRecovery(a.view))
-		if a.view.IsOnlyDisks() && !slices.ContainsFunc(w.Without, a.view.Disks.Has) {
-			p = withFirstStep(p, "a disk that was replaced never reports; "+
-				"if it can be read, mount it at a free path, "+
-				"and do any rescue that this status then names%sstop weedd", cluster.Then)
-		}
-		return withCommand(p, a.view.Leader.Address, "weedd recover --without", strings.Join(names, ","))
-	case len(w.Forget) > 0: // no node has a usable copy of these
-		for _, id := range w.Forget[:min(len(w.Forget), maxForgetVolumes)] {
-			names = append(names, id.String())
-		}
-		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd forget", names...)
-	case w.Incomplete != 0:
-		node := a.address(w.IncompleteOn)
-		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd promote", w.Incomplete.String(), node)
-	case w.Behind != 0: // the newest copy of this volume has missed a compaction
+		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd forget", ids...)
+	case unsure.Incomplete != 0: // the newest copy of this volume was not in sync
+		node := a.address(unsure.IncompleteOn)
+		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd promote", unsure.Incomplete.String(), node)
+	case unsure.Behind != 0: // the newest copy of this volume has missed a compaction
 		return withFirstStep(p, "bring back a disk that has a newer copy of volume %d; "+
 			"or save its files with weedd volume export, stop weedd on the nodes that have a copy, "+
-			"and run weedd forget %[1]d", w.Behind)
+			"and run weedd forget %[1]d", unsure.Behind)
 	}
 	return p
+}
+
+// adviseOnAwaitedNodes advises to start the nodes that volumes wait for after a recovery, or to recover without them.
+func adviseOnAwaitedNodes(p cluster.ViewProblem, v *cluster.View, awaited []volume.NodeID) cluster.ViewProblem {
+	allWereReplaced := v.IsOnlyDisks() && !slices.ContainsFunc(awaited, v.Disks.Has)
+	if allWereReplaced {
+		p = withFirstStep(p, "a disk that was replaced never reports; "+
+			"if it can be read, mount it at a free path, "+
+			"and do any rescue that this status then names%sstop weedd", cluster.Then)
+	} else {
+		p = withFirstStep(p, "start those nodes with all their disks, and nothing else is needed; "+
+			"only if a missing node or disk is permanently lost, %s", howToStopForRecovery(v))
+	}
+	var ids []string
+	for _, id := range awaited {
+		ids = append(ids, string(id)) // an address may belong to another node by now
+	}
+	return withCommand(p, v.Leader.Address, "weedd recover --without", strings.Join(ids, ","))
 }
 
 func (a *adviser) adviseOnDownServer(p cluster.ViewProblem, n cluster.ViewNode) cluster.ViewProblem {
@@ -322,12 +346,13 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name
 		p = withFirstStep(p, "give that host the cluster key of the other nodes")
 		return withCommand(p, address, "systemctl restart weedd")
 	}
-	if t := problemType(p.Type); t == nodeDown || t == masterDown { // not again under each volume
+	if isOfType(p, nodeDown, masterDown) { // the problems of its volumes do not repeat this step
 		p = withFirstStep(p, cluster.CheckNotRunning)
 	}
 	isOnThatHost := func(m cluster.ViewMaster) bool { return hostOf(m.Address) == hostOf(address) }
 	hasMaster := slices.ContainsFunc(a.view.Masters, isOnThatHost)
-	if problemType(p.Type) == nodeDown && !hasMaster && slices.Contains(a.observed.Waived, id) {
+	wasLeftOutOfRecovery := !hasMaster && slices.Contains(a.observed.Waived, id)
+	if isOfType(p, nodeDown) && wasLeftOutOfRecovery {
 		// It may have been a master, and must not return with its state from before; see limit 2 in LIMITS.md.
 		p.First += cluster.Then + "weedd recover has given that host up, so move raft out of its data directory, " +
 			"if that has one"
@@ -337,7 +362,7 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name
 
 // expectedBack returns the volume server id if it is down and expected to return. A server that was replaced,
 // or is being drained, is not expected.
-func (a *adviser) expectedBack(id volume.NodeID) (cluster.ViewNode, bool) {
+func (a *adviser) expectedBack(id volume.NodeID) (_ cluster.ViewNode, isExpected bool) {
 	if a.alive[id] || isDrained(a.view, id) || isOfReplacedDisk(a.view, id) {
 		return cluster.ViewNode{}, false
 	}

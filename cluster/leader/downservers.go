@@ -14,10 +14,11 @@ const (
 	returnHelpsSalvage = "its objects can be salvaged only while it runs"
 )
 
-// withDownServers makes the advice of problems begin with starting the volume servers that are down and expected back.
-// It lists them all, because after a restore from a snapshot, the newer data may be in a copy that the catalog does not
-// list.
+// withDownServers puts a step before the advice of each problem: start the volume servers that are down and expected
+// back. why is the reason given for that step.
 func withDownServers(v *cluster.View, why string, problems ...cluster.ViewProblem) []cluster.ViewProblem {
+	// All such servers count, not only a volume's holders: after a restore from a snapshot, the newer data may be in
+	// a copy that the catalog does not list.
 	a := adviser{view: v}
 	var down []string
 	for _, n := range v.Nodes {
@@ -28,10 +29,11 @@ func withDownServers(v *cluster.View, why string, problems ...cluster.ViewProble
 			down = append(down, a.address(n.ID))
 		}
 	}
+	if len(down) == 0 {
+		return problems
+	}
 	for i, p := range problems {
-		if len(down) > 0 {
-			problems[i] = withStartFirst(p, strings.Join(down, " and "), why)
-		}
+		problems[i] = withStartFirst(p, strings.Join(down, " and "), why)
 	}
 	return problems
 }

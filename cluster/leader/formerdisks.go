@@ -14,8 +14,9 @@ import (
 
 // This file finds the data that only disks have which were replaced or removed. weedd disk rescue takes what it names.
 
-// adviseOnFormerDisks leaves only the needed copies in the view, and returns a problem for each disk with some. While
-// one may be needed, it takes all advice to give data up out of others.
+// adviseOnFormerDisks returns a problem for each replaced or removed disk that has copies which the store needs. While
+// such a disk may be needed, the advice in others to give up data is replaced. Afterwards the view's Disks.Former lists
+// only the needed copies.
 func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []cluster.ViewProblem) {
 	v := a.view
 	if len(v.Disks.Former) == 0 {
@@ -29,42 +30,51 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 	}
 	a.adviseOnCopiesOfShards(others)
 	v.Disks.Former = a.neededCopies(v.Disks.Former)
-	isOutdated := func(c cluster.FormerCopy) bool { return c.Outdated }
-	if len(v.Disks.Faulty()) > 0 && slices.ContainsFunc(v.Disks.Former, isOutdated) {
-		// taking it is final, and a faulty disk may have a newer one
-		v.Disks.Former = slices.DeleteFunc(v.Disks.Former, isOutdated)
-		replaceGivingUp(others,
-			"first bring back or replace each faulty disk; an outdated copy on a former disk is offered after that")
-	}
+	withholdOutdatedCopies(v.Disks, others)
 	for _, d := range v.Disks.Disks {
-		isElsewhere := func(c cluster.FormerCopy) bool { return c.Path != d.Path }
-		own := slices.DeleteFunc(slices.Clone(v.Disks.Former), isElsewhere)
-		if len(own) > 0 {
-			p := errorProblem(diskNeeded,
-				"%s was replaced or removed, but has data of %s that no disk of the store has",
-				d.Path, volume.Count(len(own), "volume"))
-			problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk rescue", d.Path))
-			replaceGivingUp(others, "first rescue the data on "+d.Path)
+		needed := countWhere(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path == d.Path })
+		if needed == 0 {
+			continue
 		}
+		p := errorProblem(diskNeeded,
+			"%s was replaced or removed, but has data of %s that no disk of the store has",
+			d.Path, volume.Count(needed, "volume"))
+		problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk rescue", d.Path))
+		replaceGivingUp(others, "first rescue the data on "+d.Path)
 	}
 	return problems
 }
 
-// adviseOnCopiesOfShards names the disks with a whole copy of a volume that has too few shards. No rescue can put that
-// into use.
-func (a *adviser) adviseOnCopiesOfShards(problems []cluster.ViewProblem) {
-	isNamed := map[string]bool{}
-	for _, c := range a.view.Disks.Former {
-		vol := findVolume(a.observed, c.Volume)
-		isWholeCopyOfShards := vol != nil && vol.Entry.Coding != nil && c.Shards.Data <= 0
-		if !isWholeCopyOfShards || isNamed[c.Path] || !a.alive.show(vol).IsUnreadable() {
-			continue
-		}
-		isNamed[c.Path] = true
-		precedeGivingUp(problems, fmt.Sprintf(
-			"keep %s: it has files from before their volumes went into shards; no rescue takes those files, but %s",
-			c.Path, howToExport(cluster.HostDisk{Path: c.Path})))
+// withholdOutdatedCopies takes the outdated copies out of disks.Former while a disk is faulty, and says so in the
+// advice of problems. Rescuing an outdated copy is final, and the faulty disk may have a newer one.
+func withholdOutdatedCopies(disks *cluster.HostDisks, problems []cluster.ViewProblem) {
+	isOutdated := func(c cluster.FormerCopy) bool { return c.Outdated }
+	if len(disks.Faulty()) > 0 && slices.ContainsFunc(disks.Former, isOutdated) {
+		disks.Former = slices.DeleteFunc(disks.Former, isOutdated)
+		replaceGivingUp(problems,
+			"first bring back or replace each faulty disk; an outdated copy on a former disk is offered after that")
 	}
+}
+
+// adviseOnCopiesOfShards puts a step before the advice to give up data, for each former disk that has a whole copy of
+// a volume whose shards are too few. The step is to keep the disk and export its files, since no rescue can use them.
+func (a *adviser) adviseOnCopiesOfShards(problems []cluster.ViewProblem) {
+	advisedDisks := map[string]bool{}
+	for _, c := range a.view.Disks.Former {
+		isWhole := c.Shards.Data <= 0
+		if isWhole && !advisedDisks[c.Path] && a.isUnreadableInShards(c.Volume) {
+			advisedDisks[c.Path] = true
+			precedeGivingUp(problems, fmt.Sprintf(
+				"keep %s: it has files from before their volumes went into shards; no rescue takes those files, but %s",
+				c.Path, howToExport(cluster.HostDisk{Path: c.Path})))
+		}
+	}
+}
+
+func (a *adviser) isUnreadableInShards(id volume.ID) bool {
+	vol := findVolume(a.observed, id)
+	isInShards := vol != nil && vol.Entry.Coding != nil
+	return isInShards && a.alive.show(vol).IsUnreadable()
 }
 
 // precedeGivingUp puts a step before all advice to forget a volume, or to go on with a copy that lacks data.
@@ -91,47 +101,64 @@ func givesUpCopies(p cluster.ViewProblem) bool {
 	return strings.Contains(advice, "weedd forget") || strings.Contains(advice, "weedd promote")
 }
 
-// adviseOnDuplicate puts a step before all advice to give data up, since a disk and its clone may each have writes that
-// the other lacks. The one in use may go only once its writes have a second copy.
+// adviseOnDuplicate puts two steps before all advice to give up data, because d and the disk that it duplicates may
+// each have writes that the other lacks. The first step gives the writes on the disk in use a second copy. The second
+// step tries d in its place.
 func adviseOnDuplicate(problems []cluster.ViewProblem, d cluster.HostDisk) {
-	steps := []string{
-		"bring back or replace each faulty disk, and wait until the other volumes are rebuilt",
-		fmt.Sprintf("%s may have this data, since it is the original or a clone of %s; unless you have tried it, "+
-			"stop weedd, unmount %s, start weedd, and see the status again", d.Path, d.Duplicates, d.Duplicates),
-	}
+	const rebuild = "bring back or replace each faulty disk, and wait until the other volumes are rebuilt"
+	tryOther := fmt.Sprintf(
+		"%s may have this data, since it is the original or a clone of %s; unless you have tried it, "+
+			"stop weedd, unmount %s, start weedd, and see the status again", d.Path, d.Duplicates, d.Duplicates)
 	for i, p := range problems {
-		if givesUpCopies(p) || problemType(p.Type) == objectsLost {
-			problems[i].First = strings.TrimSuffix(strings.Join(append(steps, p.First), cluster.Then), cluster.Then)
+		if givesUpCopies(p) || isOfType(p, objectsLost) {
+			steps := strings.Join([]string{rebuild, tryOther, p.First}, cluster.Then)
+			problems[i].First = strings.TrimSuffix(steps, cluster.Then) // p.First may be empty
 		}
 	}
 }
 
-// neededCopies returns those of the copies that a volume needs to be read again. Of several that would do, it takes
-// one that is in sync, or else the newest.
+// neededCopies returns those copies on former disks that their volumes need to be read again, marked as Unknown or
+// Outdated where that applies. Of several copies that would do, it takes one that is in sync, or else the newest.
 func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.FormerCopy) {
 	present := a.presentCopies()
 	take := func(c cluster.FormerCopy) {
 		needed = append(needed, c)
-		present[c.Volume] = append(present[c.Volume], reportOf(c))
+		present[c.Volume] = append(present[c.Volume], reportOf(c)) // later copies must add something to this one
 	}
 	for _, c := range slices.SortedStableFunc(slices.Values(former), a.betterCopyFirst) {
-		vol := findVolume(a.observed, c.Volume)
 		c.Unknown = a.isUnknown(c.Volume)
 		if c.Unknown && addsToUnknownVolume(c, present[c.Volume]) {
 			take(c)
 		}
-		if vol == nil || vol.Entry.Spec.Collection != c.Collection || vol.Entry.Restoring != nil {
+		vol := findVolume(a.observed, c.Volume)
+		if vol == nil || !canBeRescuedInto(c, vol.Entry) {
 			continue
 		}
 		isLed := a.isLed(vol)
 		c.Outdated = !isLed && !a.isInSync(reportOf(c))
-		hasBetter := a.mayRegainCopyInSync(vol.Entry) || c.Shards.Data == 0 && hasWholeCopy(needed, c.Volume)
-		rivals := a.rivalsOfFormer(c, vol.Entry, isLed, present[c.Volume])
-		if addsData(c, vol.Entry, isLed, rivals) && !(c.Outdated && hasBetter) {
+		if c.Outdated && a.hasBetterSource(c, vol.Entry, needed) {
+			continue
+		}
+		if addsData(c, vol.Entry, isLed, a.rivalsOfFormer(c, vol.Entry, isLed, present[c.Volume])) {
 			take(c)
 		}
 	}
 	return needed
+}
+
+// canBeRescuedInto reports whether c is of the same collection as the volume e, and no restore is filling e.
+func canBeRescuedInto(c cluster.FormerCopy, e *volume.Entry) bool {
+	return e.Spec.Collection == c.Collection && e.Restoring == nil
+}
+
+// hasBetterSource reports whether the volume e can get its data from a better copy than the outdated c. That is a copy
+// in sync on a node that is expected back. If c is whole, it may also be a whole copy that was taken before.
+func (a *adviser) hasBetterSource(c cluster.FormerCopy, e *volume.Entry, taken []cluster.FormerCopy) bool {
+	if _, mayReturn := a.firstExpectedBack(e.InSync); mayReturn {
+		return true
+	}
+	isWhole := c.Shards.Data == 0
+	return isWhole && hasWholeCopy(taken, c.Volume)
 }
 
 // betterCopyFirst puts the copies in sync first, and then the newest.
@@ -145,7 +172,7 @@ func (a *adviser) betterCopyFirst(x, y cluster.FormerCopy) int {
 	return 1
 }
 
-// isInSync reports whether the entry of its volume has the copy in sync, on whichever node.
+// isInSync reports whether the volume's entry lists the copy r as in sync. The copy's node plays no part.
 func (a *adviser) isInSync(r *volume.CopyReport) bool {
 	vol := findVolume(a.observed, r.Volume)
 	return vol != nil && slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return h.Copy == r.Copy })
@@ -157,7 +184,8 @@ func (a *adviser) isUnknown(id volume.ID) bool {
 	return !exists && !a.catalog.Deleted(id)
 }
 
-// addsToUnknownVolume is addsData for a volume without an entry. As after a recovery, any copy counts.
+// addsToUnknownVolume reports whether c has something that the present copies lack, for a volume that the catalog does
+// not know. Such a volume is judged like an unsure one after a recovery: no copy is known to be in sync.
 func addsToUnknownVolume(c cluster.FormerCopy, present []*volume.CopyReport) bool {
 	const isLed = false
 	return addsData(c, &volume.Entry{Unsure: true}, isLed, present)
@@ -169,28 +197,21 @@ func (a *adviser) isLed(vol *placement.Volume) bool {
 	return available > 0 && !vol.Entry.Unsure
 }
 
-// mayRegainCopyInSync reports whether a copy in sync is on a node that is down and expected back.
-func (a *adviser) mayRegainCopyInSync(e *volume.Entry) bool {
-	return slices.ContainsFunc(e.InSync, func(h volume.Holder) bool {
-		_, isExpected := a.expectedBack(h.Node)
-		return isExpected
-	})
-}
-
 func hasWholeCopy(copies []cluster.FormerCopy, id volume.ID) bool {
 	return slices.ContainsFunc(copies, func(c cluster.FormerCopy) bool { return c.Volume == id && c.Shards.Data == 0 })
 }
 
-// rivalsOfFormer returns those of the present copies that may stand in for c. If c is the last whole copy in sync,
-// another may be as long, but nobody knows that it has the same writes.
+// rivalsOfFormer returns those of the present copies that could make the former copy c unnecessary. Usually all could.
+// But if c is the last copy in sync, the copies that may lack writes do not count, even if they are as long as c.
 func (a *adviser) rivalsOfFormer(
 	c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volume.CopyReport,
 ) []*volume.CopyReport {
-	if isLed || c.Outdated || e.Coding != nil {
-		return present
+	isLastInSync := !isLed && !c.Outdated
+	if isLastInSync && e.Coding == nil {
+		mayLackWrites := func(r *volume.CopyReport) bool { return !a.isInSync(r) && r.Epoch <= e.Epoch }
+		return slices.DeleteFunc(slices.Clone(present), mayLackWrites)
 	}
-	mayLackWrites := func(r *volume.CopyReport) bool { return !a.isInSync(r) && r.Epoch <= e.Epoch }
-	return slices.DeleteFunc(slices.Clone(present), mayLackWrites)
+	return present
 }
 
 // presentCopies returns the copies on the nodes that are up, whether the entries name them or not.
@@ -212,35 +233,48 @@ func (a *adviser) presentCopies() map[volume.ID][]*volume.CopyReport {
 	return present
 }
 
-// addsData reports whether c has something that the present copies of its volume lack. isLed says that one of them is
-// in sync.
+// addsData reports whether the former copy c has something that the present copies of its volume e lack. isLed says
+// that one of the present copies is in sync.
 func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volume.CopyReport) bool {
-	encoding := currentEncoding(c, e)
-	var presentShards uint32
-	for _, r := range present {
-		if !isLed && isHalfRescued(c, e, r) {
-			continue
-		}
-		if r.Copy == c.Copy || isWholeAndAsNew(r, c) {
-			return false
-		}
-		if r.Shards.End == encoding.End {
-			presentShards |= r.Shards.Here
-		}
+	if !isLed { // a rescue that was interrupted must be repeated, so the copy that it has brought does not count
+		isUnfinished := func(r *volume.CopyReport) bool { return isHalfRescued(c, e, r) }
+		present = slices.DeleteFunc(slices.Clone(present), isUnfinished)
 	}
-	areShardsEnough := encoding.Data > 0 && bits.OnesCount32(presentShards) >= encoding.Data
-	if areShardsEnough {
+	hasAllOfIt := func(r *volume.CopyReport) bool { return r.Copy == c.Copy || isWholeAndAsNew(r, c) }
+	if slices.ContainsFunc(present, hasAllOfIt) {
+		return false
+	}
+	encoding := currentEncoding(c, e)
+	presentShards := shardsAmong(present, encoding)
+	if areEnough := encoding.Data > 0 && bits.OnesCount32(presentShards) >= encoding.Data; areEnough {
 		return false
 	}
 	if isWhole := c.Shards.Data == 0; isWhole {
 		return !isLed
 	}
-	mayBeInShards := e.Coding != nil || e.Unsure
-	hasCurrentShards := mayBeInShards && c.Generation >= e.Generation && c.Shards.End == encoding.End
-	return hasCurrentShards && c.Shards.Here&^presentShards != 0
+	hasMissingShard := c.Shards.Here&^presentShards != 0
+	return hasMissingShard && hasCurrentShards(c, e, encoding)
 }
 
-// currentEncoding returns the shards that the entry e names. If it names none for sure, those of c count.
+// shardsAmong returns a bit for each shard of the encoding that one of the copies has.
+func shardsAmong(copies []*volume.CopyReport, encoding volume.Shards) (shards uint32) {
+	for _, r := range copies {
+		if r.Shards.End == encoding.End {
+			shards |= r.Shards.Here
+		}
+	}
+	return shards
+}
+
+// hasCurrentShards reports whether the shards of c belong to encoding, the one that the volume e uses now.
+func hasCurrentShards(c cluster.FormerCopy, e *volume.Entry, encoding volume.Shards) bool {
+	mayBeInShards := e.Coding != nil || e.Unsure
+	missedCompaction := c.Generation < e.Generation
+	return mayBeInShards && !missedCompaction && c.Shards.End == encoding.End
+}
+
+// currentEncoding returns how the volume e is split into shards. If e is unsure or not in shards, it returns the
+// encoding of the former copy c.
 func currentEncoding(c cluster.FormerCopy, e *volume.Entry) volume.Shards {
 	if e.Coding != nil && !e.Unsure {
 		return volume.Shards{Data: e.Coding.Data, End: e.Coding.End}
@@ -248,10 +282,13 @@ func currentEncoding(c cluster.FormerCopy, e *volume.Entry) volume.Shards {
 	return c.Shards
 }
 
-// isHalfRescued reports whether r is the whole copy c, which an interrupted rescue has brought but not put into use.
+// isHalfRescued reports whether an interrupted rescue has brought the whole former copy c to a node, as r, but has not
+// put it into use. The caller has found that the volume e has no copy that is certainly in sync.
 func isHalfRescued(c cluster.FormerCopy, e *volume.Entry, r *volume.CopyReport) bool {
-	isThisWholeCopy := r.Copy == c.Copy && r.State == volume.CopyHealthy && c.Shards.Data == 0
-	return isThisWholeCopy && (!e.Unsure || c.Outdated)
+	hasArrived := r.Copy == c.Copy && r.State == volume.CopyHealthy
+	isWhole := c.Shards.Data == 0
+	recoveryWillUseIt := e.Unsure && !c.Outdated
+	return hasArrived && isWhole && !recoveryWillUseIt
 }
 
 func isWholeAndAsNew(r *volume.CopyReport, c cluster.FormerCopy) bool {

@@ -30,7 +30,8 @@ var endWithDisk = []problemType{volumeDegraded, shardsMissing, shardsStuck, codi
 const replaceBeforeDeleting = "bring back or replace a disk that is out of use, or add one; " +
 	"deleting frees no space in volumes that lack a copy"
 
-// adviseOnFullDisks takes back the advice to delete while a disk is out of use.
+// adviseOnFullDisks replaces the advice to delete data while a disk is faulty, because deleting frees no space in
+// volumes that lack a copy.
 func adviseOnFullDisks(v *cluster.View, problems []cluster.ViewProblem) {
 	if !slices.ContainsFunc(v.Disks.Disks, cluster.HostDisk.IsFaulty) {
 		return
@@ -42,7 +43,8 @@ func adviseOnFullDisks(v *cluster.View, problems []cluster.ViewProblem) {
 	}
 }
 
-// withDiskProblems returns the problems of v.Disks, and then the others, except those that only follow from them.
+// withDiskProblems returns the problems of a host's disks, followed by the other problems. It adapts the advice of the
+// others to the disks, and leaves out those that only follow from a faulty disk.
 func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewProblem {
 	v := a.view
 	if v.Disks == nil {
@@ -51,29 +53,14 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	adviseOnMountedDisks(v, others)
 	adviseOnFullDisks(v, others)
 	problems := a.adviseOnFormerDisks(others)
-	if v.Disks.Converting != "" {
-		p := warnProblem(disksConverting,
-			"the store is not converted to the key disks yet, so a dead disk can still lose data")
-		p = withFirstStep(p, "unless the conversion is running, begin or continue it")
-		problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk convert"))
-	}
-	for _, note := range v.Disks.Ignored {
-		problems = append(problems, infoProblem(settingIgnored, "%s", note))
-	}
+	problems = append(problems, diskSetupProblems(v)...)
 	if lacksTwoDisksWithRoom(v) {
 		others = withoutProblems(others, uploadsRefused)
 		p := warnProblem(uploadsRefused, "uploads are refused: they need two disks that work and have room")
 		problems = append(problems, withFirstStep(p, replaceBeforeDeleting))
 	}
 	for _, d := range v.Disks.Disks {
-		if d.OldClone {
-			problems = append(problems, infoProblem(diskCloned,
-				"disk %s is an old clone that has taken the place of its original, "+
-					"unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
-		}
-		if d.RanApart {
-			problems = append(problems, about(d.Path, ranApartProblem(d))...)
-		}
+		problems = append(problems, diskHistoryProblems(d)...)
 		guardDataOn(d, others)
 		if p, ok := a.problemOfDisk(d, others); ok {
 			problems = append(problems, about(d.Path, p)...)
@@ -84,6 +71,33 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	}
 	adaptCommandsToDisks(v, others)
 	return append(problems, others...)
+}
+
+// diskSetupProblems reports an unfinished conversion to the key disks, and the settings that have no effect.
+func diskSetupProblems(v *cluster.View) (problems []cluster.ViewProblem) {
+	if v.Disks.Converting != "" {
+		p := warnProblem(disksConverting,
+			"the store is not converted to the key disks yet, so a dead disk can still lose data")
+		p = withFirstStep(p, "unless the conversion is running, begin or continue it")
+		problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk convert"))
+	}
+	for _, note := range v.Disks.Ignored {
+		problems = append(problems, infoProblem(settingIgnored, "%s", note))
+	}
+	return problems
+}
+
+// diskHistoryProblems reports that d is an old clone, or has been in use apart from the other disks.
+func diskHistoryProblems(d cluster.HostDisk) (problems []cluster.ViewProblem) {
+	if d.OldClone {
+		problems = append(problems, infoProblem(diskCloned,
+			"disk %s is an old clone that has taken the place of its original, "+
+				"unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
+	}
+	if d.RanApart {
+		problems = append(problems, about(d.Path, ranApartProblem(d))...)
+	}
+	return problems
 }
 
 // guardDataOn changes the advice of problems that gives up data, if d may have that data.
@@ -108,22 +122,27 @@ func guardDataOn(d cluster.HostDisk, problems []cluster.ViewProblem) {
 	}
 }
 
-// problemOfDisk reports that d is faulty, leaving, on another's device or not used, whichever applies first.
+// problemOfDisk returns the first problem that applies to d: it is faulty, it is leaving, it shares a device with
+// another disk, or it is not used. others are the problems of the store, on which the advice depends.
 func (a *adviser) problemOfDisk(d cluster.HostDisk, others []cluster.ViewProblem) (p cluster.ViewProblem, ok bool) {
 	v := a.view
 	isOnThisDisk := func(c cluster.FormerCopy) bool { return c.Path == d.Path }
+	isMountedButUnused := !d.IsMember() && d.State != cluster.DiskMissing
 	switch {
 	case d.IsFaulty():
-		return faultyDiskProblem(v, d, slices.ContainsFunc(others, isUnreadable)), true
+		lacksSource := slices.ContainsFunc(others, isUnreadable)
+		return faultyDiskProblem(v, d, lacksSource), true
 	case d.IsMember() && isDrained(v, d.Node):
 		return leavingDiskProblem(v, d), true
 	case slices.ContainsFunc(v.Disks.Former, isOnThisDisk): // adviseOnFormerDisks has reported it
+		return p, false
 	case d.Shares != "" && !v.Disks.Trial:
 		p = warnProblem(disksShared, "%s and %s are on one device, and would be lost together", d.Shares, d.Path)
 		return withFirstStep(p, "add another disk with weedd disk add, and then run weedd disk remove %s",
 			volume.ShellQuote(d.Path)), true
-	case !d.IsMember() && d.State != cluster.DiskMissing && v.Disks.Converting == "":
-		p = unusedDiskProblem(v, d, d.RanApart || mayLackData(v, others))
+	case isMountedButUnused && v.Disks.Converting == "":
+		mayBeNeeded := d.RanApart || mayLackData(v, others)
+		p = unusedDiskProblem(v, d, mayBeNeeded)
 		if d.State == cluster.DiskReplaced && a.catalog.Inherited().BeganWithTakeover() { // LIMITS.md, limit 3
 			p.First = "the takeover may have continued from unfinished copies, " +
 				"so first check that no file is missing; " + howToExport(d) + cluster.Then + p.First
@@ -133,34 +152,48 @@ func (a *adviser) problemOfDisk(d cluster.HostDisk, others []cluster.ViewProblem
 	return p, false
 }
 
-// adaptCommandsToDisks takes --force out of replacements that will lose nothing, and names the leader's disk in a
-// recovery, which is advised on the leader's host.
+// adaptCommandsToDisks makes two changes to the advice of problems on a host with disks. weedd disk replace loses its
+// --force if the replacement can lose no data. weedd recover gets --disk with the leader's disk.
 func adaptCommandsToDisks(v *cluster.View, problems []cluster.ViewProblem) {
-	leading, isOnDisk := v.FindDisk(v.Leader.ID)
+	leaderDisk, leaderIsOnDisk := v.FindDisk(v.Leader.ID)
 	for i, p := range problems {
-		losesNothing := v.Disks.SurvivesTwo && len(v.Disks.Faulty()) <= v.Disks.Losses() && !isUnreadable(p)
+		losesNothing := v.Disks.SurvivesTwo && !hasTooManyFaulty(v.Disks) && !isUnreadable(p)
 		if losesNothing {
 			p.First = strings.ReplaceAll(p.First, "replace --force", "replace")
 		}
-		if isOnDisk && strings.HasPrefix(p.Command, "weedd recover") {
-			p = withCommand(p, remoteDiskHost(v), p.Command+" --disk", leading.Path)
+		if leaderIsOnDisk && strings.HasPrefix(p.Command, "weedd recover") {
+			p = withCommand(p, remoteDiskHost(v), p.Command+" --disk", leaderDisk.Path)
 		}
 		problems[i] = p
 	}
 }
 
-// lacksTwoDisksWithRoom reports whether faulty and full disks leave no place for the second copy of an upload.
-// checkRoom counts on the room of faulty ones.
+// hasTooManyFaulty reports whether more disks are faulty than the host is set up to lose.
+func hasTooManyFaulty(disks *cluster.HostDisks) bool { return len(disks.Faulty()) > disks.Losses() }
+
+// lacksTwoDisksWithRoom reports whether faulty and full disks together leave no place for the second copy of an upload.
+// checkRoom misses this case, because it counts the room on faulty disks.
 func lacksTwoDisksWithRoom(v *cluster.View) bool {
-	isFull := func(d volume.DiskReport) bool { return d.Full }
-	withRoom := slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
-		isItsFullNode := func(n cluster.ViewNode) bool { return n.ID == d.Node && slices.ContainsFunc(n.Disks, isFull) }
-		return d.IsFaulty() || slices.ContainsFunc(v.Nodes, isItsFullNode)
-	})
-	return v.IsOnlyDisks() && !v.Disks.AcceptsOneCopy && len(v.Disks.Faulty()) > 0 && len(withRoom) < 2
+	needsTwoDisks := v.IsOnlyDisks() && !v.Disks.AcceptsOneCopy
+	if !needsTwoDisks || len(v.Disks.Faulty()) == 0 {
+		return false
+	}
+	hasRoom := func(d cluster.HostDisk) bool { return !d.IsFaulty() && !hasFullDir(v, d.Node) }
+	return countWhere(v.Disks.Members(), hasRoom) < 2
 }
 
-// ranApartProblem reports a disk that may have changes which the store has never had, and so cannot count as lost.
+func hasFullDir(v *cluster.View, node volume.NodeID) bool {
+	isFull := func(d volume.DiskReport) bool { return d.Full }
+	for _, n := range v.Nodes {
+		if n.ID == node && slices.ContainsFunc(n.Disks, isFull) {
+			return true
+		}
+	}
+	return false
+}
+
+// ranApartProblem warns of a disk that has been in use apart from the others. Clients may have made changes on it that
+// the store never saw, so no other problem reports their loss.
 func ranApartProblem(d cluster.HostDisk) cluster.ViewProblem {
 	p := warnProblem(diskRanApart, "disk %s has been in use without the master that the store has continued with; "+
 		"what clients changed then may be lost", d.Path)
@@ -173,31 +206,43 @@ func ranApartProblem(d cluster.HostDisk) cluster.ViewProblem {
 }
 
 func isUnreadable(p cluster.ViewProblem) bool {
-	return slices.Contains([]problemType{volumeUnreadable, volumesUnsure, shardsTooFew}, problemType(p.Type))
+	return isOfType(p, volumeUnreadable, volumesUnsure, shardsTooFew)
 }
 
-// faultyDiskProblem advises on a disk that is out of use. lacksSource says that some volume has no copy to rebuild
-// from.
+// faultyDiskProblem reports a disk that is out of use, with the advice to bring it back or replace it. lacksSource says
+// that some volume has no copy to rebuild from.
 func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cluster.ViewProblem {
-	bringBack := d.HowToBringBack()
-	if lost := v.S3.LostBlobs(); lost == nil || lost.Blobs == 0 { // otherwise its records may be cut off when it returns
-		bringBack += ", and nothing else is needed"
-	}
-	step := bringBack + "; if it is permanently lost, " + howToMountBlank(d)
-	if d.Master && v.S3.LacksLeader() {
-		step += cluster.Then + "see to it that the metadata of S3 has a leader, from which a new disk gets it"
-	} else if canDoWithout(v, d, lacksSource) {
-		step += fmt.Sprintf(" (or do without it: weedd disk remove %s moves all that it had)", volume.ShellQuote(d.Path))
-	}
 	headline := "a disk is out of use"
 	if n := len(v.Disks.Faulty()); n > 1 {
 		headline = fmt.Sprintf("%d disks are out of use", n)
 	}
 	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), headline)
-	if lacksSource && len(v.Disks.Faulty()) <= v.Disks.Losses() {
-		step += cluster.Then + "if the command refuses, add --force to give up what only that disk has"
+	p = withFirstStep(p, "%s", stepsForFaultyDisk(v, d, lacksSource))
+	return withReplaceCommand(v, p, d.Path)
+}
+
+// stepsForFaultyDisk says what to try, and what to prepare, before weedd disk replace is run for d.
+func stepsForFaultyDisk(v *cluster.View, d cluster.HostDisk, lacksSource bool) string {
+	steps := d.HowToBringBack()
+	if !hasLostBlobs(v) { // lost objects may need records that are cut off when the disk returns
+		steps += ", and nothing else is needed"
 	}
-	return withReplaceCommand(v, withFirstStep(p, "%s", step), d.Path)
+	steps += "; if it is permanently lost, " + howToMountBlank(d)
+	if d.Master && v.S3.LacksLeader() {
+		steps += cluster.Then + "see to it that the metadata of S3 has a leader, from which a new disk gets it"
+	} else if !lacksSource && canDoWithout(v, d) {
+		steps += fmt.Sprintf(" (or do without it: weedd disk remove %s moves all that it had)",
+			volume.ShellQuote(d.Path))
+	}
+	if lacksSource && !hasTooManyFaulty(v.Disks) { // with too many, withReplaceCommand deals with --force
+		steps += cluster.Then + "if the command refuses, add --force to give up what only that disk has"
+	}
+	return steps
+}
+
+func hasLostBlobs(v *cluster.View) bool {
+	lost := v.S3.LostBlobs()
+	return lost != nil && lost.Blobs != 0
 }
 
 // howToMountBlank says how to put a blank disk in the place of the faulty disk d.
@@ -215,22 +260,23 @@ func howToMountBlank(d cluster.HostDisk) string {
 	return step
 }
 
-// canDoWithout reports whether the faulty disk d can be removed instead of replaced.
-func canDoWithout(v *cluster.View, d cluster.HostDisk, lacksSource bool) bool {
+// canDoWithout reports whether the other disks suffice, so that the faulty disk d can be removed instead of replaced.
+func canDoWithout(v *cluster.View, d cluster.HostDisk) bool {
 	hasOneToSpare := len(v.Disks.Members()) > v.Disks.Fewest()
-	return hasOneToSpare && len(v.Disks.Faulty()) == 1 && !lacksSource && v.HasRoomWithout(d.Node)
+	isOnlyFaultyOne := len(v.Disks.Faulty()) == 1
+	return hasOneToSpare && isOnlyFaultyOne && v.HasRoomWithout(d.Node)
 }
 
-// withReplaceCommand adds the command that replaces a faulty disk. While more are than the host is set up to lose, that
-// needs --force, which is printed only if it can lose nothing.
+// withReplaceCommand adds to p the command that replaces the faulty disk at path. With too many faulty disks, that
+// command needs --force. If the flag could lose data, it is only mentioned, so that nobody pastes it unread.
 func withReplaceCommand(v *cluster.View, p cluster.ViewProblem, path string) cluster.ViewProblem {
 	command := "weedd disk replace"
-	switch {
-	case len(v.Disks.Faulty()) <= v.Disks.Losses():
-	case v.Summary.NotWhole == 0 && !v.S3.LacksLeader():
-		command += " --force"
-	default:
-		p.First += cluster.Then + "bring back the other disks, or add --force to give up what only they have"
+	if hasTooManyFaulty(v.Disks) {
+		if losesNothing := v.Summary.NotWhole == 0 && !v.S3.LacksLeader(); losesNothing {
+			command += " --force"
+		} else {
+			p.First += cluster.Then + "bring back the other disks, or add --force to give up what only they have"
+		}
 	}
 	return withCommand(p, remoteDiskHost(v), command, path)
 }
@@ -250,31 +296,40 @@ func leavingDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem
 	return withCommand(p, remoteDiskHost(v), "weedd disk remove", d.Path)
 }
 
-// mayLackData reports whether a disk that is not used could have something that the store lacks.
+// mayLackData reports whether the store may be missing data, so that a disk which is not in use could still be needed.
 func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
-	isLoss := func(p cluster.ViewProblem) bool {
-		return p.Severity == cluster.SeverityError || p.Headline != "" && p.Type != cluster.BucketOverdue
+	mayMeanLoss := func(p cluster.ViewProblem) bool {
+		isGraveWarning := p.Headline != "" && !isOfType(p, bucketOverdue) // an upload that never came is on no disk
+		return p.Severity == cluster.SeverityError || isGraveWarning
 	}
-	return v.Summary.NotWhole > 0 || v.AwaitsReports() || slices.ContainsFunc(problems, isLoss)
+	return v.Summary.NotWhole > 0 || v.AwaitsReports() || slices.ContainsFunc(problems, mayMeanLoss)
 }
 
-// unusedDiskProblem reports a configured path that has no disk of the store.
+// unusedDiskProblem reports a configured path whose disk is no part of the store, and says what to do with that disk.
+// mayBeNeeded says that the store may lack data, so that no advice may delete the disk's files.
 func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cluster.ViewProblem {
 	p := infoProblem(diskUnused, "%s is not used: %s", d.Path, d.Why)
-	switch faulty := len(v.Disks.Faulty()); {
+	switch {
 	case d.State == cluster.DiskDuplicate && isOldClone(v, d.Duplicates):
 		return withFirstStep(p,
 			"it may have later writes than %s; keep its files until you know that the store lacks none; %s",
 			d.Duplicates, howToExport(d))
-	case (d.State == cluster.DiskReplaced || d.State == cluster.DiskDuplicate || isUnrecognized(d)) && mayBeNeeded:
+	case mayBeNeeded && (wasOfThisStore(d) || isUnrecognized(d)):
 		return withFirstStep(p, "keep its files while the store may lack data; %s", howToExport(d))
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
 		return withFirstStep(p,
 			"unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
 	case d.IsUnexamined() && mayBeNeeded:
 		return p // it names the cause
-	case d.State != cluster.DiskBlank:
-		return withFirstStep(p, "unmount it")
+	case d.State == cluster.DiskBlank:
+		return adviseOnBlankDisk(p, v, d)
+	}
+	return withFirstStep(p, "unmount it")
+}
+
+// adviseOnBlankDisk advises to put the blank disk d to use: in the place of a faulty disk, or else as a further one.
+func adviseOnBlankDisk(p cluster.ViewProblem, v *cluster.View, d cluster.HostDisk) cluster.ViewProblem {
+	switch faulty := len(v.Disks.Faulty()); {
 	case d.Unfit != "":
 		return infoProblem(diskUnused, "%s", d.Unfit) // that has its own advice
 	case faulty > 1:
@@ -285,8 +340,13 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 	return withCommand(p, remoteDiskHost(v), "weedd disk add", d.Path)
 }
 
-// isUnrecognized reports whether a further disk can be read, but does not name this store. It may have lost its label
-// or its id.
+// wasOfThisStore reports whether d has been replaced, or is the clone or the original of a disk in use.
+func wasOfThisStore(d cluster.HostDisk) bool {
+	return d.State == cluster.DiskReplaced || d.State == cluster.DiskDuplicate
+}
+
+// isUnrecognized reports whether d is not in use and can be read, but does not name this store. Such a disk may have
+// lost its label or its id.
 func isUnrecognized(d cluster.HostDisk) bool {
 	return !d.IsMember() && (d.State == cluster.DiskForeign || d.State == cluster.DiskReadOnly)
 }
@@ -308,7 +368,8 @@ func diskHost(v *cluster.View) string {
 	return ""
 }
 
-// remoteDiskHost is diskHost for a command, which needs none in a cluster of one host.
+// remoteDiskHost returns the host on which a weedd disk command must run. It returns "" in a cluster of one host, where
+// the advice need not name the host.
 func remoteDiskHost(v *cluster.View) string {
 	if v.IsOneHost() {
 		return ""
@@ -316,54 +377,76 @@ func remoteDiskHost(v *cluster.View) string {
 	return diskHost(v)
 }
 
-// isOnFaultyDisk reports whether the problem of a disk says all about a node.
+// isOnFaultyDisk reports whether a node runs on a faulty disk. The disk's problem then covers those of the node.
 func isOnFaultyDisk(v *cluster.View, id volume.NodeID) bool {
 	return slices.ContainsFunc(v.Disks.Faulty(), func(d cluster.HostDisk) bool { return d.Node == id })
 }
 
-// isOfReplacedDisk reports whether another disk has the place of a node's. The host knows that before gossip does.
+// isOfReplacedDisk reports whether the node id ran on a disk that another disk has replaced. The host knows of a
+// replacement before gossip does.
 func isOfReplacedDisk(v *cluster.View, id volume.NodeID) bool {
 	d, isDisk := v.FindDisk(id)
 	return isDisk && d.Node != id
 }
 
-// adviseOnDownDisk is adviseOnDownHost for the node id of a disk, which nobody starts by hand. d is in its place now.
+// adviseOnDownDisk adds advice to the problem p of the node id, which is down and belongs to a host's disk. weedd
+// starts such nodes by itself, so the advice is to wait unless the disk is faulty. d is the disk now at that path.
 func adviseOnDownDisk(p cluster.ViewProblem, id volume.NodeID, d cluster.HostDisk) cluster.ViewProblem {
-	switch {
-	case !d.IsFaulty() && d.Node != id:
-		return withFirstStep(p, "wait: it was replaced, and the new disk at %s is taking its place", d.Path)
-	case !d.IsFaulty():
-		return withFirstStep(p, "wait: weedd starts it by itself; if that does not end, its log has the cause")
-	case p.Severity == cluster.SeverityError:
+	if d.IsFaulty() {
+		if p.Severity != cluster.SeverityError { // the disk's own problem has advice enough
+			return p
+		}
 		return withFirstStep(p,
 			"bring back disk %s; only if it is permanently lost, replace it with weedd disk replace --force", d.Path)
 	}
-	return p
+	if d.Node != id {
+		return withFirstStep(p, "wait: it was replaced, and the new disk at %s is taking its place", d.Path)
+	}
+	return withFirstStep(p, "wait: weedd starts it by itself; if that does not end, its log has the cause")
 }
 
-// isSurplusMaster reports whether m is what an interrupted weedd disk remove or weedd disk masters leaves: its disk
-// is gone, or runs without a master.
+// isSurplusMaster reports whether the master m still counts although its disk is gone, or runs without a master. An
+// interrupted weedd disk remove or weedd disk masters leaves such a master behind.
 func isSurplusMaster(v *cluster.View, m cluster.ViewMaster) bool {
-	if v.Disks == nil || m.Alive || hostOf(m.Address) != diskHost(v) {
+	isOnDiskHost := v.Disks != nil && hostOf(m.Address) == diskHost(v)
+	if m.Alive || !isOnDiskHost {
 		return false
 	}
-	id := m.ID
-	isKnownByAddress := func(n cluster.ViewNode) bool { return m.ID == "" && n.Internal == m.Address }
-	if i := slices.IndexFunc(v.Nodes, isKnownByAddress); i >= 0 {
-		id = v.Nodes[i].ID
+	id := nodeOfMaster(v, m)
+	if id == "" || id == v.Disks.Converting {
+		return false
 	}
-	d, _ := v.FindDisk(id)
-	return id != "" && id != v.Disks.Converting && !d.Master
+	disk, _ := v.FindDisk(id) // the zero value, without a master, if the disk is gone
+	return !disk.Master
 }
 
-// isRemovedDisk reports whether a node is that of a disk which was given up. Its drain stays in the catalog for ever.
+// nodeOfMaster returns the node id of m, or else that of the volume server at its address; "" if neither is known.
+func nodeOfMaster(v *cluster.View, m cluster.ViewMaster) volume.NodeID {
+	if m.ID != "" {
+		return m.ID
+	}
+	for _, n := range v.Nodes {
+		if n.Internal == m.Address {
+			return n.ID
+		}
+	}
+	return ""
+}
+
+// isRemovedDisk reports whether the node id ran on a disk that was taken out of the store. The status hides such a
+// node, because its drain stays in the catalog for ever.
 func (t *term) isRemovedDisk(v *cluster.View, cat *catalog.Catalog, id volume.NodeID) bool {
-	if v.Disks == nil || v.Disks.Has(id) || !topology.Draining(cat, id).Node || t.topo.Holds(cat, id) {
+	if v.Disks == nil || v.Disks.Has(id) {
+		return false
+	}
+	isDrainedEmpty := topology.Draining(cat, id).Node && !t.topo.Holds(cat, id)
+	if !isDrainedEmpty {
 		return false
 	}
 	isAlive := slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == id && n.Alive })
-	host := hostOf(t.opt.Remembered(id).VolumeHTTP)
-	return !isAlive && (host == "" || host == diskHost(v))
+	lastHost := hostOf(t.opt.Remembered(id).VolumeHTTP)
+	mayHaveRunOnDiskHost := lastHost == "" || lastHost == diskHost(v)
+	return !isAlive && mayHaveRunOnDiskHost
 }
 
 // faultyNodes returns the nodes of the disks that are out of use. h may be nil.

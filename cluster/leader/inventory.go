@@ -158,13 +158,13 @@ func nextPageIDs(cat *catalog.Catalog, foreign []volume.ID, after volume.ID) []v
 	return ids
 }
 
-// spareNodes returns the nodes of the faulty disks, if the host is set up to lose that many. The other disks then know
-// all volumes.
+// spareNodes returns the nodes of the faulty disks, whose reports an inventory can do without: the other disks know all
+// volumes. It returns none if more disks are faulty than the host is set up to lose. h may be nil.
 func spareNodes(h *cluster.HostDisks) []volume.NodeID {
-	if nodes := faultyNodes(h); len(nodes) > 0 && len(nodes) <= h.Losses() {
-		return nodes
+	if h == nil || hasTooManyFaulty(h) {
+		return nil
 	}
-	return nil
+	return faultyNodes(h)
 }
 
 // describeForBackup returns the inventory's record of a volume, which may be foreign. It returns false if the

@@ -14,38 +14,42 @@ import (
 
 const untilUnmounted = "if some are still lost, unmount %s without deleting anything, and see the status again"
 
-// adviseOnMountedDisks replaces the advice to give up objects or files, while a mounted disk may have their bytes.
+// adviseOnMountedDisks replaces the advice to give up objects or files, while a mounted disk that is not in use may
+// have their bytes. A disk that can be searched comes before one that must first be made readable.
 func adviseOnMountedDisks(v *cluster.View, problems []cluster.ViewProblem) {
 	searchable := searchableDisks(v.Disks)
-	unreadable := slices.IndexFunc(v.Disks.Disks, isMountedButUnread)
+	firstUnread := slices.IndexFunc(v.Disks.Disks, isMountedButUnread)
+	if len(searchable) == 0 && firstUnread < 0 {
+		return
+	}
 	for i, p := range problems {
 		givesUpObjects, givesUpFiles := p.Command == acceptLossCommand, strings.HasPrefix(p.Command, "weedd rm ")
 		switch {
 		case !givesUpObjects && !givesUpFiles:
-		case len(searchable) > 0 && givesUpObjects:
-			problems[i] = withSalvage(v, p, searchable)
-		case len(searchable) > 0:
+			continue
+		case len(searchable) == 0:
+			p = withOnlyStep(p, "%s", howToMakeSearchable(v.Disks.Disks[firstUnread]))
+		case givesUpObjects:
+			p = withSalvage(v, p, searchable)
+		case givesUpFiles:
 			d := searchable[0]
-			p = withFirstStep(p, "%s may have these files; %s; upload them again under their ids; "+untilUnmounted,
+			p = withOnlyStep(p, "%s may have these files; %s; upload them again under their ids; "+untilUnmounted,
 				d.Path, howToExport(d), d.Path)
-			problems[i] = withCommand(p, "", "")
-		case unreadable >= 0:
-			p = withFirstStep(p, "%s", howToMakeSearchable(v.Disks.Disks[unreadable]))
-			problems[i] = withCommand(p, "", "")
 		}
-		if givesUpObjects && problems[i].Command != acceptLossCommand { // records that were cut off cannot wait
-			problems[i].First = strings.Join(append(cutTailSteps(v), problems[i].First), cluster.Then)
+		if givesUpObjects {
+			p = withCutTailSteps(v, p) // records that were cut off cannot wait
 		}
+		problems[i] = p
 	}
 }
 
-// searchableDisks returns the further disks that have been this store's. If there are none, it returns those that may
-// have been.
+// searchableDisks returns the mounted disks that are not in use, but once belonged to this store. If there are none, it
+// returns the unrecognized disks, which may have belonged to it.
 func searchableDisks(h *cluster.HostDisks) []cluster.HostDisk {
 	var own, unrecognized []cluster.HostDisk
 	for _, d := range h.Disks {
 		switch {
-		case d.State == cluster.DiskReplaced || d.State == cluster.DiskDuplicate:
+		case wasOfThisStore(d):
 			own = append(own, d)
 		case isUnrecognized(d):
 			unrecognized = append(unrecognized, d)
@@ -70,7 +74,8 @@ func howToMakeSearchable(d cluster.HostDisk) string {
 	return d.Path + " cannot be read, but may have this data; first remove that cause, or unmount it"
 }
 
-// withSalvage names all the disks in one command, since an object may need pieces from several.
+// withSalvage replaces the advice of p by weedd s3 salvage from the disks. One command names all of them, since an
+// object may need pieces from several.
 func withSalvage(v *cluster.View, p cluster.ViewProblem, disks []cluster.HostDisk) cluster.ViewProblem {
 	var paths, arguments []string
 	for _, d := range disks {

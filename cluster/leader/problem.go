@@ -88,23 +88,28 @@ func errorProblem(t problemType, format string, args ...any) cluster.ViewProblem
 	return cluster.ViewProblem{Type: string(t), Severity: cluster.SeverityError, What: fmt.Sprintf(format, args...)}
 }
 
+func isOfType(p cluster.ViewProblem, types ...problemType) bool {
+	return slices.Contains(types, problemType(p.Type))
+}
+
 func hasProblem(problems []cluster.ViewProblem, t problemType) bool {
-	return slices.ContainsFunc(problems, func(p cluster.ViewProblem) bool { return problemType(p.Type) == t })
+	return slices.ContainsFunc(problems, func(p cluster.ViewProblem) bool { return isOfType(p, t) })
 }
 
 // withoutProblems deletes the problems of these types, as slices.DeleteFunc does.
 func withoutProblems(problems []cluster.ViewProblem, types ...problemType) []cluster.ViewProblem {
-	isListed := func(p cluster.ViewProblem) bool { return slices.Contains(types, problemType(p.Type)) }
-	return slices.DeleteFunc(problems, isListed)
+	return slices.DeleteFunc(problems, func(p cluster.ViewProblem) bool { return isOfType(p, types...) })
 }
 
-// withHeadline makes a warning end the word "healthy", without failing weedd status --whole.
+// withHeadline gives a warning a headline, which weedd status shows in place of the word "healthy". Unlike an error,
+// such a warning does not fail weedd status --whole.
 func withHeadline(p cluster.ViewProblem, headline string) cluster.ViewProblem {
 	p.Headline = headline
 	return p
 }
 
-// about names the node, disk or target that has the problems, so that the owner is told of each separately.
+// about sets the subject of the problems to the name of a node, disk or target, so that the owner gets a separate
+// message for each subject. It changes the problems in place, and returns them.
 func about(name string, problems ...cluster.ViewProblem) []cluster.ViewProblem {
 	for i := range problems {
 		problems[i].About = name
@@ -112,11 +117,17 @@ func about(name string, problems ...cluster.ViewProblem) []cluster.ViewProblem {
 	return problems
 }
 
-// withFirstStep adds to a problem what a person must do: before its command if it has one, or else to
-// end it.
+// withFirstStep sets what a person must do about a problem. If the problem has a command, this step comes before that
+// command. Otherwise the step alone ends the problem.
 func withFirstStep(p cluster.ViewProblem, format string, args ...any) cluster.ViewProblem {
 	p.First = fmt.Sprintf(format, args...)
 	return p
+}
+
+// withOnlyStep replaces all advice of a problem, including its command, by one step.
+func withOnlyStep(p cluster.ViewProblem, format string, args ...any) cluster.ViewProblem {
+	p.Command, p.On = "", ""
+	return withFirstStep(p, format, args...)
 }
 
 const startCommand = "systemctl start weedd"

@@ -21,8 +21,8 @@ const acceptLossCommand = "weedd s3 check --accept-loss"
 // surelyUnreadable is what the status says of objects that lack blobs, unless data is out of reach.
 const surelyUnreadable = "cannot be read"
 
-// lostObjectProblems reports objects that lack blobs. It is a warning: no copy of those is left that a
-// restart could put at risk.
+// lostObjectProblems reports objects that lack blobs. This is only a warning, because an error would hold up restarts,
+// and those blobs have no copy left that a restart could put at risk.
 func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	lost := v.S3.LostBlobs()
 	if lost == nil || lost.Blobs == 0 {
@@ -41,8 +41,14 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 		p.First = "a copy that was set aside may have their bytes, so keep it, and see what this status says of it; " +
 			"weedd s3 salvage --from takes them from its directory" + cluster.Then + p.First
 	}
-	p.First = strings.Join(append(cutTailSteps(v), p.First), cluster.Then)
+	p = withCutTailSteps(v, p)
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", acceptLossCommand)}
+}
+
+// withCutTailSteps puts the steps of cutTailSteps before those of p.
+func withCutTailSteps(v *cluster.View, p cluster.ViewProblem) cluster.ViewProblem {
+	p.First = strings.Join(append(cutTailSteps(v), p.First), cluster.Then)
+	return p
 }
 
 // cutTailSteps says how to repair objects from the records of S3 that were cut off, with one command for each host.
@@ -61,23 +67,37 @@ func cutTailSteps(v *cluster.View) (steps []string) {
 	return steps
 }
 
-// cutTailDirs returns one node of each host that has records of S3 which were cut off, and by that node their
-// directories, quoted for a shell.
+// cutTailDirs finds the directories that keep records of S3 which were cut off, quoted for a shell. It groups them by
+// host, and names each host by one of its nodes. In a cluster of several hosts, each node counts as a host.
 func cutTailDirs(v *cluster.View) (hosts []volume.NodeID, dirs map[volume.NodeID][]string) {
 	dirs = map[volume.NodeID][]string{}
 	for _, n := range v.Nodes {
-		for _, t := range n.CutTails {
-			if !n.Alive || t.Lost || t.Collection != volume.ReservedCollection(v.S3.Store) {
-				continue
-			}
-			if isNewHost := len(hosts) == 0 || dirs[n.ID] == nil && !v.IsOneHost(); isNewHost {
-				hosts = append(hosts, n.ID)
-			}
-			host := hosts[len(hosts)-1]
-			dirs[host] = append(dirs[host], volume.ShellQuote(path.Dir(t.Path)))
+		found := cutTailDirsOn(n, v.S3)
+		if len(found) == 0 {
+			continue
 		}
+		host := n.ID
+		if v.IsOneHost() && len(hosts) > 0 {
+			host = hosts[0]
+		} else {
+			hosts = append(hosts, host)
+		}
+		dirs[host] = append(dirs[host], found...)
 	}
 	return hosts, dirs
+}
+
+// cutTailDirsOn returns the quoted directories in which n keeps records of S3 that were cut off; none if n is down.
+func cutTailDirsOn(n cluster.ViewNode, s3 *cluster.ViewS3) (dirs []string) {
+	if !n.Alive {
+		return nil
+	}
+	for _, tail := range n.CutTails {
+		if !tail.Lost && tail.Collection == volume.ReservedCollection(s3.Store) {
+			dirs = append(dirs, volume.ShellQuote(path.Dir(tail.Path)))
+		}
+	}
+	return dirs
 }
 
 // metadataDamageProblem reports a master that has found damage in its database of S3's metadata, and runs on until it

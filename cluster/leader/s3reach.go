@@ -2,7 +2,6 @@ package leader
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"weedd/cluster"
@@ -47,13 +46,17 @@ func (a *adviser) findOutOfReach(troubled placement.View) string {
 // lossesOfS3 lists the problems whose command accepts a loss of objects.
 var lossesOfS3 = []problemType{objectsLost, sweepStopped, sweepSpares, metadataDropped, s3LeftOver}
 
-// adviseOnOutOfReach puts a step before all advice to accept a loss of objects.
+// adviseOnOutOfReach puts a step before all advice to accept a loss of objects, while some data of S3 is out of reach:
+// mend that first, since the objects may not be lost at all.
 func adviseOnOutOfReach(v *cluster.View) {
+	if v.OutOfReach == "" {
+		return
+	}
 	for i, p := range v.Problems {
-		if v.OutOfReach == "" || p.Command == "" || !slices.Contains(lossesOfS3, problemType(p.Type)) {
-			continue
+		if isOfType(p, lossesOfS3...) && p.Command != "" {
+			p.What = strings.Replace(p.What, surelyUnreadable, "may be unreadable", 1)
+			v.Problems[i] = withFirstStep(p, "mend the other problems first, because %s%s%s",
+				v.OutOfReach, cluster.Then, p.First)
 		}
-		p.What = strings.Replace(p.What, surelyUnreadable, "may be unreadable", 1)
-		v.Problems[i] = withFirstStep(p, "mend the other problems first, because %s%s%s", v.OutOfReach, cluster.Then, p.First)
 	}
 }

@@ -183,3 +183,12 @@ func spareMasters(v *cluster.View, working []cluster.ViewMaster) int {
 }
 
 func majorityOf(votes int) int { return votes/2 + 1 }
+
+func countWhere[T any](items []T, matches func(T) bool) (n int) {
+	for _, item := range items {
+		if matches(item) {
+			n++
+		}
+	}
+	return n
+}

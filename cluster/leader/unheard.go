@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"slices"
 	"strings"
 
 	"weedd/cluster"
@@ -13,8 +12,8 @@ var giveUpData = []problemType{
 	objectsLost, sweepStopped, sweepSpares, metadataDropped, s3LeftOver,
 }
 
-// withUnheardServers takes back the advice to give up data, while a volume server is up and has not reported all its
-// copies. leaderIsNew says that it may not even have met a volume server.
+// withUnheardServers replaces all advice to give up data by the advice to wait, while a volume server is up and has not
+// reported its copies. If a new leader has not met any volume server yet, it adds a warning about that instead.
 func (a *adviser) withUnheardServers(problems []cluster.ViewProblem, leaderIsNew bool) []cluster.ViewProblem {
 	if leaderIsNew && len(a.observed.Nodes) == 0 {
 		return append(problems, withHeadline(warnProblem(nodeUnheard,
@@ -27,11 +26,11 @@ func (a *adviser) withUnheardServers(problems []cluster.ViewProblem, leaderIsNew
 		}
 	}
 	for i, p := range problems {
-		if len(unheard) == 0 || p.Command == startCommand || !slices.Contains(giveUpData, problemType(p.Type)) {
+		advisesLoss := isOfType(p, giveUpData...) && p.Command != startCommand
+		if len(unheard) == 0 || !advisesLoss {
 			continue
 		}
-		p.Command, p.On = "", ""
-		problems[i] = withFirstStep(p, "wait: it is not known yet what volume server %s has; "+
+		problems[i] = withOnlyStep(p, "wait: it is not known yet what volume server %s has; "+
 			"if that lasts, weedd doctor on its host shows why it does not report",
 			strings.Join(unheard, " and "))
 	}
