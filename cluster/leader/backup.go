@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"slices"
+
 	"weedd/cluster"
 	"weedd/volume"
 )
@@ -18,16 +20,27 @@ const verifyAdvice = "on the host that makes the backups, run weedd backup DIR -
 
 // backupProblems reports backups that are overdue or damaged. These are only warnings, so that they do not
 // hold up whoever waits for a whole cluster.
-func backupProblems(b cluster.ViewBackup) (problems []cluster.ViewProblem) {
-	if b.Overdue() {
-		p := warnProblem(backupOverdue, "the last good backup, of %s, is older than master.backup_overdue allows", b.Began())
-		if b.Last.IsZero() {
-			p = warnProblem(backupOverdue, "there is no good backup yet, and master.backup_overdue expects one")
-		}
-		problems = append(problems, withFirstStep(p, "on the host that makes the backups, "+
-			"see what failed with journalctl -u weedd-backup, and run systemctl start weedd-backup; "+
-			"without that service, run weedd backup DIR"))
+func backupProblems(b cluster.ViewBackup) []cluster.ViewProblem {
+	return slices.Concat(overdueBackupProblems(b), backupProofProblems(b))
+}
+
+func overdueBackupProblems(b cluster.ViewBackup) []cluster.ViewProblem {
+	if !b.Overdue() {
+		return nil
 	}
+	p := warnProblem(backupOverdue, "the last good backup, of %s, is older than master.backup_overdue allows",
+		b.Began())
+	if b.Last.IsZero() {
+		p = warnProblem(backupOverdue, "there is no good backup yet, and master.backup_overdue expects one")
+	}
+	return []cluster.ViewProblem{withFirstStep(p, "on the host that makes the backups, "+
+		"see what failed with journalctl -u weedd-backup, and run systemctl start weedd-backup; "+
+		"without that service, run weedd backup DIR")}
+}
+
+// backupProofProblems reports the damage that the last verification of the backups has found, and a verification that
+// is overdue.
+func backupProofProblems(b cluster.ViewBackup) (problems []cluster.ViewProblem) {
 	switch proof := b.Proof; {
 	case proof.Hurt > 0:
 		p := warnProblem(backupDamaged,
@@ -50,10 +63,13 @@ func backupProblems(b cluster.ViewBackup) (problems []cluster.ViewProblem) {
 	return problems
 }
 
-// oldCommandProblems warns of a backup that may be labelled with too low a format, so that the release which has made
-// it restores it incompletely, and says nothing. Commands before 0.7.0 do not say which release they are.
+// oldCommandProblems warns if a release before 0.7.0 has made the last backup. Such a release does not say which one it
+// is, so it may be older than the features that the cluster uses. Its restore would then silently leave data out.
 func oldCommandProblems(v *cluster.View) []cluster.ViewProblem {
-	const firstWithBackups, lastUnnamed = 3, 6 // protocol versions
+	const (
+		firstWithBackups = 3 // no release that makes backups has a lower protocol version
+		lastUnnamed      = 6 // the protocol version of the last release that does not say which one it is
+	)
 	if !v.Backup.ByOldCommand || v.Oldest.Protocol <= firstWithBackups {
 		return nil
 	}

@@ -24,11 +24,14 @@ type cachedCensus struct {
 	alive    liveness
 }
 
-// isCacheable reports whether the cache can serve q. It cannot serve filters or a list of all volumes. Nor is
-// it used while there are foreign volumes, which come and go with their nodes, or while a disk is faulty, whose node
-// may seem alive.
+// isCacheable reports whether the cache can serve the query q on the view v.
 func isCacheable(v *cluster.View, q cluster.ViewQuery) bool {
-	return q.Limit != cluster.NoLimit && !summary.HasFilter(q) && len(v.Foreign) == 0 && len(v.Disks.Faulty()) == 0
+	if listsAll := q.Limit == cluster.NoLimit; listsAll || summary.HasFilter(q) {
+		return false
+	}
+	// The cache would miss changes: foreign volumes come and go with their nodes, and the node of a faulty disk may
+	// still seem alive.
+	return len(v.Foreign) == 0 && len(v.Disks.Faulty()) == 0
 }
 
 // withSameNodes returns the last census; nil if a node has changed in a way that a census depends on.
@@ -91,59 +94,78 @@ func (c *censusCache) totals(observed placement.View, v *cluster.View) *census {
 	return totals
 }
 
-// updated derives the census of observed, the totals that weedd status shows, from the last one, by counting only the
-// volumes that have changed. It returns nil if all must be counted anew: volumes have come or gone, many have changed,
-// or one that has changed has or had something to report.
+// updated derives the census of observed from the last one, by counting only the volumes that have changed. It returns
+// nil if that is not possible, so that all volumes must be counted anew.
 func (last *cachedCensus) updated(observed placement.View, v *cluster.View) *census {
-	if len(last.volumes) != len(observed.Volumes) || v.Disks != nil { // the extremes that disks need cannot be adjusted
+	if v.Disks != nil { // bearable and widest are extremes over all volumes, which cannot be adjusted
 		return nil
 	}
-	before, after := placement.View{Nodes: observed.Nodes}, placement.View{Nodes: observed.Nodes}
-	for i := range observed.Volumes {
-		was, is := &last.volumes[i], &observed.Volumes[i]
-		if was.Entry == is.Entry && slices.Equal(was.Copies, is.Copies) && slices.Equal(was.Unfit, is.Unfit) {
-			continue
-		}
-		isOtherVolume := was.Entry.Volume != is.Entry.Volume || was.Entry.Spec != is.Entry.Spec
-		manyChanged := len(after.Volumes) > len(observed.Volumes)/4
-		if isOtherVolume || manyChanged {
-			return nil
-		}
-		before.Volumes = append(before.Volumes, *was)
-		after.Volumes = append(after.Volumes, *is)
+	before, after, ok := last.changedVolumes(observed)
+	if !ok {
+		return nil
 	}
 	// The totals lose what the changed volumes were, and gain what they are now.
-	out, in := countVolumes(before, v, cluster.ViewQuery{}), countVolumes(after, v, cluster.ViewQuery{})
-	if !out.isQuiet() || !in.isQuiet() {
+	lost, gained := countVolumes(before, v, cluster.ViewQuery{}), countVolumes(after, v, cluster.ViewQuery{})
+	if !lost.isQuiet() || !gained.isQuiet() { // the lists of volumes with something to report are not adjusted
 		return nil
 	}
 	next := *last.census
-	next.singleHost.together += in.singleHost.together - out.singleHost.together
-	next.page.Summary = summary.Replace(last.page.Summary, out.page.Summary, in.page.Summary)
+	next.singleHost.together += gained.singleHost.together - lost.singleHost.together
+	next.page.Summary = summary.Replace(last.page.Summary, lost.page.Summary, gained.page.Summary)
 	if next.page.Summary == nil {
 		return nil
 	}
 	return &next
 }
 
-// withPage returns a copy of s, the census of observed, that also lists the page of volumes for a query
-// without filters. To save time it examines only the volumes from q.After to the end of that page, and the
-// troubled ones, which may be listed first.
+// changedVolumes returns two views of the volumes that have changed since the last census: as they were then, and as
+// they are in observed. ok is false if volumes have come or gone, or more than about a quarter have changed.
+func (last *cachedCensus) changedVolumes(observed placement.View) (before, after placement.View, ok bool) {
+	if len(last.volumes) != len(observed.Volumes) {
+		return before, after, false
+	}
+	before.Nodes, after.Nodes = observed.Nodes, observed.Nodes
+	for i := range observed.Volumes {
+		was, is := &last.volumes[i], &observed.Volumes[i]
+		isUnchanged := was.Entry == is.Entry && slices.Equal(was.Copies, is.Copies) && slices.Equal(was.Unfit, is.Unfit)
+		if isUnchanged {
+			continue
+		}
+		isOtherVolume := was.Entry.Volume != is.Entry.Volume || was.Entry.Spec != is.Entry.Spec
+		manyChanged := len(after.Volumes) > len(observed.Volumes)/4
+		if isOtherVolume || manyChanged {
+			return before, after, false
+		}
+		before.Volumes = append(before.Volumes, *was)
+		after.Volumes = append(after.Volumes, *is)
+	}
+	return before, after, true
+}
+
+// withPage returns a copy of s, the census of observed, that also lists the page of volumes for a query without
+// filters. To save time it examines only the volumes that can be on that page.
 func (s *census) withPage(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
-	all := observed.Volumes
+	candidates := placement.View{Volumes: s.pageCandidates(observed.Volumes, q)}
+	page := countVolumes(candidates, v, q).page
+	totals := *s.page.Summary
+	totals.Next = page.Summary.Next
+	out := *s
+	out.page.Volumes, out.page.Summary = page.Volumes, &totals
+	return &out
+}
+
+// pageCandidates returns those of all volumes that can be on the page for q: the ones from q.After to the end of that
+// page, and the troubled ones beyond it, which may be listed first.
+func (s *census) pageCandidates(all []placement.Volume, q cluster.ViewQuery) []placement.Volume {
 	first, _ := slices.BinarySearchFunc(all, q.After, compareWithID)
 	skip, limit := min(max(q.Skip, 0), len(all)), min(q.Limit, len(all)) // so that their sum cannot overflow
 	// Two more: the first may be q.After itself, and the last shows that another page follows.
 	end := min(first+skip+limit+2, len(all))
-	candidates := placement.View{Volumes: slices.Clone(all[first:end])}
-	for _, i := range s.troubled { // degraded ones may come first
+	candidates := slices.Clone(all[first:end])
+	for _, i := range s.troubled {
 		if i >= end {
-			candidates.Volumes = append(candidates.Volumes, all[i])
+			candidates = append(candidates, all[i])
 		}
 	}
-	page := countVolumes(candidates, v, q).page
-	out, sum := *s, *s.page.Summary
-	sum.Next = page.Summary.Next
-	out.page.Volumes, out.page.Summary = page.Volumes, &sum
-	return &out
+	return candidates
 }

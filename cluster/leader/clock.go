@@ -18,9 +18,9 @@ const maxClockOffset = 10 * time.Second
 
 // clockProblems reports wrong clocks, once for each node.
 func clockProblems(v *cluster.View, names cluster.Names) (out []cluster.ViewProblem) {
-	check := func(who, address string, ms int64) {
-		if off := time.Duration(ms) * time.Millisecond; off.Abs() > maxClockOffset {
-			p := warnProblem(clockWrong, "%s: its clock is off by %v", who, off.Round(time.Second))
+	check := func(who, address string, offsetMS int64) {
+		if offset := time.Duration(offsetMS) * time.Millisecond; offset.Abs() > maxClockOffset {
+			p := warnProblem(clockWrong, "%s: its clock is off by %v", who, offset.Round(time.Second))
 			out = append(out, withCommand(p, address, "timedatectl set-ntp true"))
 		}
 	}
@@ -30,7 +30,8 @@ func clockProblems(v *cluster.View, names cluster.Names) (out []cluster.ViewProb
 		}
 	}
 	for _, m := range v.Masters {
-		if m.Alive && !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == m.ID }) {
+		isVolumeServerToo := slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == m.ID })
+		if m.Alive && !isVolumeServerToo {
 			check("master "+cmp.Or(m.Address, string(m.ID)), m.Address, m.ClockMS)
 		}
 	}

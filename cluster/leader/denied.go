@@ -8,8 +8,8 @@ import (
 	"weedd/cluster"
 )
 
-// deniedDeleteProblems reports hosts whose deletes over gRPC are refused. A filer tells its
-// clients that their files are deleted all the same.
+// deniedDeleteProblems reports the hosts whose deletes over gRPC were refused. Nobody else would notice, because a
+// SeaweedFS filer tells its clients that the files are deleted all the same.
 func deniedDeleteProblems(members []cluster.Node) []cluster.ViewProblem {
 	denied := map[string]bool{}
 	for _, n := range members {

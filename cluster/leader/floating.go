@@ -25,26 +25,29 @@ type floatingMonitor struct {
 	wrongSince map[string]time.Time
 }
 
+// update notes since when each floating address has been wrong, and forgets those that are right.
 func (m *floatingMonitor) update(members []cluster.Node, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	since := map[string]time.Time{}
 	addresses := cluster.FloatingAddresses(members)
 	for _, f := range addresses {
-		if len(f.Holders) != 1 || len(addresses) > 1 {
+		if hasRival := len(addresses) > 1; hasRival || len(f.Holders) != 1 {
 			since[f.Address] = cmp.Or(m.wrongSince[f.Address], now)
 		}
 	}
 	m.wrongSince = since
 }
 
-// problems returns only warnings: an error would hold up the restarts by which a playbook repairs keepalived.
+// problems reports the floating addresses that have been wrong for longer than a move takes. These are only warnings,
+// because an error would hold up the restarts by which a playbook repairs keepalived.
 func (m *floatingMonitor) problems(addresses []cluster.ViewFloating, now time.Time) (out []cluster.ViewProblem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, f := range addresses {
+		wrongSince := cmp.Or(m.wrongSince[f.Address], now)
 		switch {
-		case now.Sub(cmp.Or(m.wrongSince[f.Address], now)) < floatingMoveTime: // keepalived may still be moving it
+		case now.Sub(wrongSince) < floatingMoveTime: // keepalived may still be moving it
 		case len(addresses) > 1: // they share one router of VRRP
 			p := warnProblem(floatingDiffers,
 				"the masters have different floating addresses, %s and %s: connections to both may break",

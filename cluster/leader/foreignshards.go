@@ -19,7 +19,8 @@ func foreignShardProblems(
 ) (out []cluster.ViewProblem) {
 	volumes := map[volume.ID][]placement.Stray{}
 	for _, s := range strays {
-		if s.Report.IsForeign() && !s.Deleted && s.Report.Shards.Data > 0 {
+		hasForeignShards := s.Report.IsForeign() && s.Report.Shards.Data > 0
+		if hasForeignShards && !s.Deleted {
 			volumes[s.Report.Volume] = append(volumes[s.Report.Volume], s)
 		}
 	}
@@ -33,51 +34,58 @@ func foreignShardProblems(
 // some are of another encoding than the first node's, or the nodes differ in which files are deleted.
 func foreignVolumeShardProblems(
 	id volume.ID, nodes []placement.Stray, alive map[volume.NodeID]bool, settings placement.Settings,
-) (out []cluster.ViewProblem) {
+) []cluster.ViewProblem {
 	encoding := nodes[0].Report.Shards
 	var available uint32 // a bit for each shard
-	var behind, others []volume.NodeID
+	var withOtherEncoding []volume.NodeID
+	deletionsDiffer := false
 	for _, n := range nodes {
-		s := n.Report.Shards
-		switch {
+		switch shards := n.Report.Shards; {
 		case !alive[n.Node]:
-			continue
-		case !s.Fits(encoding):
-			others = append(others, n.Node)
-			continue
-		case s.Deleted != encoding.Deleted:
-			behind = append(behind, n.Node)
+		case shards.Fits(encoding):
+			available |= shards.Here
+			deletionsDiffer = deletionsDiffer || shards.Deleted != encoding.Deleted
+		default:
+			withOtherEncoding = append(withOtherEncoding, n.Node)
 		}
-		available |= s.Here
 	}
-	missing := encoding.All() &^ available
-	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)",
-		id, bits.OnesCount32(missing), encoding.Data+encoding.Parity, volume.ShardNumbers(missing))
-	switch {
-	case !encoding.Enough(available):
-		out = append(out, errorProblem(foreignShardsLost,
-			"%s: its files cannot be read until %d shards are available; bring back the disks that had them",
-			what, encoding.Data))
-	case missing != 0:
-		next := fmt.Sprintf("unless the missing shards return within %v, the volume is adopted and gets copies; "+
-			"weedd code %d does that immediately", settings.RepairAfter, id)
-		if settings.NoAdopt {
-			next = "bring back the disks that had them, or set master.adopt = true so that the volume gets copies"
-		}
-		out = append(out, warnProblem(foreignShardsMissing,
-			"%s: its files are read from the other shards, and it can survive the loss of %d more; %s",
-			what, bits.OnesCount32(available)-encoding.Data, next))
-	}
-	if len(others) > 0 {
+	out := missingForeignShardProblems(id, encoding, available, settings)
+	if len(withOtherEncoding) > 0 {
 		p := errorProblem(foreignShardsMixed,
 			"volume %d: the shards on %v come from a different encoding than those on node %s, "+
-				"and are not used with them", id, others, nodes[0].Node)
+				"and are not used with them", id, withOtherEncoding, nodes[0].Node)
 		out = append(out, withFirstStep(p,
 			"move the shards of the older encoding out of their directories, and restart weedd there"))
 	}
-	if len(behind) > 0 {
+	if deletionsDiffer {
 		out = append(out, warnProblem(foreignShardsBehind, "volume %d is erasure-coded, "+
 			"and not all of its nodes know yet which files are deleted; do not give their disks back to SeaweedFS", id))
 	}
 	return out
+}
+
+// missingForeignShardProblems reports the shards that a foreign volume lacks: as an error if too few are left to read
+// its files, and otherwise as a warning. available has a bit for each shard that is there.
+func missingForeignShardProblems(
+	id volume.ID, encoding volume.Shards, available uint32, settings placement.Settings,
+) []cluster.ViewProblem {
+	missing := encoding.All() &^ available
+	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)",
+		id, bits.OnesCount32(missing), encoding.Data+encoding.Parity, volume.ShardNumbers(missing))
+	if !encoding.Enough(available) {
+		return []cluster.ViewProblem{errorProblem(foreignShardsLost,
+			"%s: its files cannot be read until %d shards are available; bring back the disks that had them",
+			what, encoding.Data)}
+	}
+	if missing == 0 {
+		return nil
+	}
+	next := fmt.Sprintf("unless the missing shards return within %v, the volume is adopted and gets copies; "+
+		"weedd code %d does that immediately", settings.RepairAfter, id)
+	if settings.NoAdopt {
+		next = "bring back the disks that had them, or set master.adopt = true so that the volume gets copies"
+	}
+	spare := bits.OnesCount32(available) - encoding.Data
+	return []cluster.ViewProblem{warnProblem(foreignShardsMissing,
+		"%s: its files are read from the other shards, and it can survive the loss of %d more; %s", what, spare, next)}
 }

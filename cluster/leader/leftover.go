@@ -36,12 +36,14 @@ func (l *leftOverDrops) ordersFor(node volume.NodeID) []volume.Drop {
 
 // viewLeftOvers lists the left-over copies for the status. It advises to keep those that their volumes may need.
 func (a *adviser) viewLeftOvers() (out []cluster.ViewLeftOver) {
-	for _, l := range placement.LeftOvers(a.observed, a.settings) {
-		if !l.Report.IsForeign() && !l.EarlierLife && a.lacksCopyInSync(l.Report.Volume) {
-			l.Why = "keep it, since its volume lacks a copy in sync and may need this one"
+	for _, left := range placement.LeftOvers(a.observed, a.settings) {
+		isOurs := !left.Report.IsForeign()
+		isOfPresentVolume := isOurs && !left.EarlierLife
+		if isOfPresentVolume && a.lacksCopyInSync(left.Report.Volume) {
+			left.Why = "keep it, since its volume lacks a copy in sync and may need this one"
 		}
 		out = append(out, cluster.ViewLeftOver{
-			Volume: l.Report.Volume, Node: l.Node, Path: l.Path, Why: l.Why, Ours: !l.Report.IsForeign(),
+			Volume: left.Report.Volume, Node: left.Node, Path: left.Path, Why: left.Why, Ours: isOurs,
 		})
 	}
 	return out
@@ -55,7 +57,8 @@ func (a *adviser) lacksCopyInSync(id volume.ID) bool {
 	}
 	shown := a.alive.show(vol)
 	shards, isCoded := shown.Shards()
-	return vol.Entry.Unsure || shown.Count(cluster.CopyAvailable) == 0 || isCoded && !shards.Readable
+	hasNoCopy, hasTooFewShards := shown.Count(cluster.CopyAvailable) == 0, isCoded && !shards.Readable
+	return vol.Entry.Unsure || hasNoCopy || hasTooFewShards
 }
 
 // leftOverProblems reports copies in data directories that no longer belong to their volumes. All share one line,

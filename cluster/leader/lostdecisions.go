@@ -29,10 +29,8 @@ type lostDecisionMonitor struct {
 	proven map[volume.ID]time.Time
 }
 
-// update rebuilds u.aheadSince: the volumes of which a copy reports a newer epoch, generation or version than the
-// entry has, and since when. Such a copy suggests that the masters have lost decisions. If a copy that the entry
-// names stays ahead for lostDecisionAfter, the loss is proven. The volume then stays listed even when the catalog
-// catches up, because its numbers now mean other decisions.
+// update notes since when each volume has had a copy that is ahead of its entry. If a copy that the entry names stays
+// ahead for lostDecisionAfter, the loss of decisions is proven, and the volume stays listed for the rest of the term.
 func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -42,15 +40,17 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	}
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
+		if e.Unsure { // after a recovery it is known already that decisions may be lost
+			continue
+		}
 		for _, c := range view.Volumes[i].Copies {
-			ahead := c.Report.Epoch > e.Epoch || c.Report.Generation > e.Generation || c.Report.EntryVersion > e.Version
-			if !ahead || e.Unsure { // after a recovery it is known already that decisions may be lost
+			if !isAheadOfEntry(c.Report, e) {
 				continue
 			}
 			_, inEntry := e.Names(volume.Holder{Node: c.Node, Copy: c.Report.Copy})
-			// A copy that the entry does not name counts too if its epoch is newer, because its node refuses
-			// to replace it.
-			if inEntry || c.Report.Epoch > e.Epoch && c.Report.Spec.Collection == e.Spec.Collection {
+			// A node refuses to replace a copy with a newer epoch, so that counts even if the entry does not name it.
+			cannotBeReplaced := c.Report.Epoch > e.Epoch && c.Report.Spec.Collection == e.Spec.Collection
+			if inEntry || cannotBeReplaced {
 				since[e.Volume] = cmp.Or(u.aheadSince[e.Volume], now)
 			}
 			if inEntry && now.Sub(since[e.Volume]) >= lostDecisionAfter {
@@ -62,8 +62,13 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	u.aheadSince = since
 }
 
-// problems advises a recovery on the host of the leader, because only that ends the use of old epochs,
-// versions, keys and volume ids (rule R3).
+// isAheadOfEntry reports whether the copy r has seen a decision that its entry e does not have.
+func isAheadOfEntry(r *volume.CopyReport, e *volume.Entry) bool {
+	return r.Epoch > e.Epoch || r.Generation > e.Generation || r.EntryVersion > e.Version
+}
+
+// problems reports that the masters have lost decisions, once a copy has been ahead for lostDecisionAfter. It advises
+// a recovery, because only that ends the use of old epochs, versions, keys and volume ids (rule R3).
 func (u *lostDecisionMonitor) problems(v *cluster.View, now time.Time) []cluster.ViewProblem {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -17,7 +17,7 @@ const (
 )
 
 // metadataLossProblems reports each loss of S3's metadata that an operator has not accepted yet, in the present store
-// or of an earlier one. It is called only while the metadata is served, because weedd recover may yet make an earlier
+// or of an earlier one. Call it only while the metadata is served. Until then, weedd recover may yet make an earlier
 // store the present one.
 func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	losses, headline := v.S3.Losses(), "metadata may be lost"
@@ -28,16 +28,22 @@ func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	for _, loss := range losses {
 		if loss.Store == v.S3.Store {
 			problems = append(problems, withHeadline(presentLossProblem(loss, v.Backup), headline))
-			continue
+		} else {
+			problems = append(problems, withHeadline(earlierStoreProblem(loss, v.Backup), headline))
 		}
-		collection := volume.ReservedCollection(loss.Store)
-		p := warnProblem(s3LeftOver, "collection %s has the data of earlier objects of S3, whose metadata is gone",
-			collection)
-		steps := append(waysBack(v.Backup), "make sure that you need none of the rest, because it will be deleted")
-		p = withFirstStep(withHeadline(p, headline), "%s", strings.Join(steps, cluster.Then))
-		problems = append(problems, withCommand(p, "", "weedd collection delete", collection))
 	}
-	return slices.Compact(problems) // each recovery is a loss of its own, with the same advice
+	return slices.Compact(problems) // several recoveries of one store give equal problems
+}
+
+// earlierStoreProblem reports the collection of a store whose metadata is gone. Its steps restore what can be restored,
+// and then delete the collection.
+func earlierStoreProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) cluster.ViewProblem {
+	collection := volume.ReservedCollection(loss.Store)
+	p := warnProblem(s3LeftOver, "collection %s has the data of earlier objects of S3, whose metadata is gone",
+		collection)
+	steps := append(waysBack(backup), "make sure that you need none of the rest, because it will be deleted")
+	p = withFirstStep(p, "%s", strings.Join(steps, cluster.Then))
+	return withCommand(p, "", "weedd collection delete", collection)
 }
 
 // presentLossProblem reports a loss of metadata in the present store. Its steps revoke the keys that work

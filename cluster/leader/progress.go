@@ -122,10 +122,11 @@ func (p *progressTracker) fillView(v *cluster.View, adv *adviser) []cluster.View
 	return p.stalls.problems(p.drains, adv, nodesStable, p.checkedAt)
 }
 
-// dropFinishedRepairs takes the repairs out of a view whose volumes are all whole, if they have ended since the last
-// count. The volumes of a view are newer than that count.
+// dropFinishedRepairs takes repairs out of v that have ended since they were last counted. That count may be older
+// than the volumes in v, and the status must not show repairs beside volumes that are all whole.
 func (t *term) dropFinishedRepairs(v *cluster.View, cat *catalog.Catalog) {
-	if v.Summary.NotWhole > 0 || v.Repair.Copies+v.RepairWaits.Copies == 0 {
+	showsRepairs := v.Repair.Copies+v.RepairWaits.Copies > 0
+	if !showsRepairs || v.Summary.NotWhole > 0 {
 		return
 	}
 	v.RepairWaits = cluster.ViewWait{}
@@ -136,9 +137,7 @@ func (t *term) dropFinishedRepairs(v *cluster.View, cat *catalog.Catalog) {
 
 // dropHopelessEstimate takes the duration out of v.Repair while some volume has nothing to be copied from, or to.
 func dropHopelessEstimate(v *cluster.View) {
-	lacksPlace := func(p cluster.ViewProblem) bool {
-		return problemType(p.Type) == repairStuck || problemType(p.Type) == shardsStuck
-	}
+	lacksPlace := func(p cluster.ViewProblem) bool { return isOfType(p, repairStuck, shardsStuck) }
 	switch {
 	case v.Repair.Copies == 0:
 	case slices.ContainsFunc(v.Problems, isUnreadable):
@@ -148,7 +147,8 @@ func dropHopelessEstimate(v *cluster.View) {
 	}
 }
 
-// lacksDisksForWidest reports whether some volume needs more disks than work on the only host.
+// lacksDisksForWidest reports whether the cluster is one host with fewer working disks than some volume needs.
 func lacksDisksForWidest(v *cluster.View) bool {
-	return v.IsOnlyDisks() && v.Disks.Widest > len(v.Disks.Members())-len(v.Disks.Faulty())
+	working := len(v.Disks.Members()) - len(v.Disks.Faulty())
+	return v.IsOnlyDisks() && working < v.Disks.Widest
 }

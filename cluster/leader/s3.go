@@ -90,32 +90,38 @@ func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
 // down, which have a problem already.
 func metadataMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	for _, m := range v.S3.Members {
-		isDown := func(o cluster.ViewMaster) bool { return o.ID == m.ID && m.ID != "" && !o.Alive }
-		if slices.ContainsFunc(v.Masters, isDown) || isOnFaultyDisk(v, m.ID) {
-			continue
+		if !isMasterDown(v, m.ID) && !isOnFaultyDisk(v, m.ID) {
+			problems = append(problems, about(m.Address, runningMemberProblems(v, m)...)...)
 		}
-		first := len(problems)
-		if p, ok := metadataMemberProblem(v.S3, m); ok {
-			problems = append(problems, p)
-		}
-		if m.Damage != "" {
-			problems = append(problems, metadataDamageProblem(v, m))
-		}
-		if m.Full {
-			problems = append(problems, metadataDiskProblem(v.S3, m))
-		}
-		if m.AuditTrouble != "" {
-			p := warnProblem(auditDrops, "master %s: the audit log of S3 is incomplete: %s", m.Address, m.AuditTrouble)
-			problems = append(problems, withFirstStep(p,
-				"make sure that weedd can write the file in s3.audit_log, and that its disk has space"))
-		}
-		if m.FailingIssuer != "" {
-			p := warnProblem(issuerFails, "master %s cannot fetch the keys of the issuer %s, so sign-ins may fail",
-				m.Address, m.FailingIssuer)
-			problems = append(problems, withFirstStep(p,
-				"see the cause with weedd s3 explain --sign-ins, and correct s3.issuers or start the provider"))
-		}
-		about(m.Address, problems[first:]...)
+	}
+	return problems
+}
+
+func isMasterDown(v *cluster.View, id cluster.NodeID) bool {
+	return id != "" && slices.ContainsFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.ID == id && !m.Alive })
+}
+
+// runningMemberProblems reports all trouble that one running master has with S3.
+func runningMemberProblems(v *cluster.View, m cluster.NamesMember) (problems []cluster.ViewProblem) {
+	if p, ok := metadataMemberProblem(v.S3, m); ok {
+		problems = append(problems, p)
+	}
+	if m.Damage != "" {
+		problems = append(problems, metadataDamageProblem(v, m))
+	}
+	if m.Full {
+		problems = append(problems, metadataDiskProblem(v.S3, m))
+	}
+	if m.AuditTrouble != "" {
+		p := warnProblem(auditDrops, "master %s: the audit log of S3 is incomplete: %s", m.Address, m.AuditTrouble)
+		problems = append(problems, withFirstStep(p,
+			"make sure that weedd can write the file in s3.audit_log, and that its disk has space"))
+	}
+	if m.FailingIssuer != "" {
+		p := warnProblem(issuerFails, "master %s cannot fetch the keys of the issuer %s, so sign-ins may fail",
+			m.Address, m.FailingIssuer)
+		problems = append(problems, withFirstStep(p,
+			"see the cause with weedd s3 explain --sign-ins, and correct s3.issuers or start the provider"))
 	}
 	return problems
 }
@@ -123,16 +129,19 @@ func metadataMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 // metadataMemberProblem reports a member of the metadata's raft group that has stopped, lags behind, has no vote yet,
 // or is no known master. It returns false if there is nothing to report.
 func metadataMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.ViewProblem, ok bool) {
+	isKnownMaster := m.ID != ""
 	switch {
-	case m.ID != "" && m.Error != "":
+	case isKnownMaster && m.Error != "":
 		p = errorProblem(metadataStopped, "master %s has stopped keeping the metadata of S3: %s", m.Address, m.Error)
 		return withFirstStep(p, "remove that cause, unless it is damage; "+
 			"weedd doctor on its host checks the disk, and who owns the files; "+
 			"the master rejoins by itself, "+
 			"and replaces damaged metadata from the other masters if they have a leader"), true
-	case !s.IsServed() || m.Voter && m.Current:
+	case !s.IsServed(): // unservedProblem reports that
 		return p, false
-	case m.ID == "":
+	case m.Voter && m.Current:
+		return p, false
+	case !isKnownMaster:
 		p = warnProblem(metadataBehind, "the metadata of S3 still counts %s toward its majority: %s",
 			m.Address, cmp.Or(m.Error, "it has not been seen"))
 	case !m.Voter:
@@ -159,7 +168,7 @@ func metadataDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.Vi
 		}
 	}
 	p := warnProblem(metadataDiskFull, "master %s: the disk with the metadata of S3 is nearly full", full.Address)
-	if withSpace <= voters/2 {
+	if withSpace < majorityOf(voters) {
 		p = errorProblem(metadataDiskFull, "%s, so new objects are refused", p.What)
 	}
 	return withFirstStep(p, "free space on the disk of its data directory, or enlarge that disk")
@@ -168,7 +177,7 @@ func metadataDiskProblem(s *cluster.ViewS3, full cluster.NamesMember) cluster.Vi
 // metadataHostProblems warns if the loss of one host would leave the metadata of S3 without a majority. A cluster on
 // a single host gets no warning, because it cannot do better.
 func metadataHostProblems(v *cluster.View) []cluster.ViewProblem {
-	hosts, masters := map[string]bool{}, map[string]int{}
+	hosts, mastersOn := map[string]bool{}, map[string]int{}
 	for _, n := range v.Nodes {
 		if n.URL != "" {
 			hosts[hostOf(n.URL)] = true
@@ -179,17 +188,23 @@ func metadataHostProblems(v *cluster.View) []cluster.ViewProblem {
 			return nil // its host is not known until it is back
 		}
 		hosts[hostOf(m.Address)] = true
-		masters[hostOf(m.Address)]++
+		mastersOn[hostOf(m.Address)]++
+	}
+	if len(hosts) < 2 {
+		return nil
 	}
 	for _, m := range v.Masters {
 		host := hostOf(m.Address)
-		if elsewhere := len(v.Masters) - masters[host]; len(hosts) > 1 && elsewhere <= len(v.Masters)/2 {
-			p := warnProblem(metadataOnOneHost, "one host down would stop S3: its metadata has no majority without %s", host)
-			if host == diskHost(v) && elsewhere >= 2 { // with one master here, the others are a majority
-				return []cluster.ViewProblem{withCommand(p, host, "weedd disk masters 1")}
-			}
-			return []cluster.ViewProblem{withFirstStep(p, "run masters with the section [s3] on three hosts")}
+		mastersElsewhere := len(v.Masters) - mastersOn[host]
+		if mastersElsewhere >= majorityOf(len(v.Masters)) {
+			continue
 		}
+		p := warnProblem(metadataOnOneHost,
+			"one host down would stop S3: its metadata has no majority without %s", host)
+		if host == diskHost(v) && mastersElsewhere >= 2 { // if it keeps only one master, the others are a majority
+			return []cluster.ViewProblem{withCommand(p, host, "weedd disk masters 1")}
+		}
+		return []cluster.ViewProblem{withFirstStep(p, "run masters with the section [s3] on three hosts")}
 	}
 	return nil
 }
@@ -242,7 +257,8 @@ func importProblems(u cluster.S3Usage) []cluster.ViewProblem {
 	return []cluster.ViewProblem{withFirstStep(infoProblem(importUnfinished, "%s", what), "%s", u.FirstImport.Advice())}
 }
 
-// quotaProblems names the fullest bucket. A quota that is reached works as it should, so it is no warning.
+// quotaProblems reports the buckets that are near their quota or at it, and describes the fullest. This is no warning,
+// because a quota that is reached works as it should.
 func quotaProblems(u cluster.S3Usage) []cluster.ViewProblem {
 	if u.NearQuota == 0 || len(u.Listed) == 0 {
 		return nil

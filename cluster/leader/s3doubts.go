@@ -67,9 +67,8 @@ func sumOfLostKeys(troubled placement.View) (sum uint64) {
 	return sum
 }
 
-// isLeftToMetadata reports whether e holds blobs of S3's present store, and the leader of the metadata checks them.
-// That leader then reports damaged files instead of this one, because only it knows whether they are garbage
-// or an accepted loss.
+// isLeftToMetadata reports whether the damaged files of the volume e are left to the check of S3's objects. They are if
+// e holds blobs of the present store, and that check runs. Only the check knows whether a blob is still needed.
 func (a *adviser) isLeftToMetadata(e *volume.Entry) bool {
 	return a.view.S3.LostBlobs() != nil && e.Spec.Collection == volume.ReservedCollection(a.view.S3.Store)
 }
@@ -81,15 +80,18 @@ func (a *adviser) isOfEarlierStore(e *volume.Entry) bool {
 	})
 }
 
-// blockingBlobProblems returns p, the problem of damaged blobs on node, if they may keep a new copy from joining: a
-// volume server of an older release refuses a damaged record, also of garbage or of an accepted loss.
+// blockingBlobProblems returns the problem p of damaged blobs on node only if they may keep a new copy from joining.
+// That happens when node is the primary, and it or the new copy's node runs an old release, which refuses every
+// damaged record.
 func (a *adviser) blockingBlobProblems(
 	p cluster.ViewProblem, node volume.NodeID, e *volume.Entry,
 ) []cluster.ViewProblem {
-	isOldHolder := func(n placement.Node) bool {
-		return n.RefusesDamage && (n.ID == node || volume.HasNode(e.Joining, n.ID))
+	feedsNewCopy := node == e.Primary && len(e.Joining) > 0
+	refusesDamage := func(n placement.Node) bool {
+		takesPart := n.ID == node || volume.HasNode(e.Joining, n.ID)
+		return takesPart && n.RefusesDamage
 	}
-	if node != e.Primary || len(e.Joining) == 0 || !slices.ContainsFunc(a.observed.Nodes, isOldHolder) {
+	if !feedsNewCopy || !slices.ContainsFunc(a.observed.Nodes, refusesDamage) {
 		return nil
 	}
 	p.What += "; no new copy can join while its volume servers run a release before 0.5.0"

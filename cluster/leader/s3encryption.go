@@ -46,9 +46,11 @@ func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 	return problems
 }
 
-// missingKeyProblem reports the masters without a key. An error holds up restarts. It is one while others have
-// the key, and while no master has the active key: S3 is out of service then, and a restart may end the search for a
-// copy. Once the store has gone on with another key, a restart risks nothing more.
+// missingKeyProblem reports the masters that lack the encryption key id. with and without are the masters that have it
+// and that lack it. isActive says that new objects are encrypted with this key.
+//
+// The problem is an error, which holds up restarts, if some master has the key or if the key is active. A restart could
+// then destroy its last copy. Otherwise the store has gone on with another key, and it is only a warning.
 func missingKeyProblem(id string, isActive bool, with, without []cluster.NamesMember) cluster.ViewProblem {
 	key := "encryption key " + id
 	if isActive {
@@ -106,7 +108,8 @@ func lostKeyOfBackup(b *cluster.ViewBackup, s *cluster.ViewS3) string {
 	for id := range strings.FieldsSeq(b.Keys) {
 		with, without := s.SplitByKey(id)
 		hasSaved := func(m cluster.NamesMember) bool { return m.Keys.HasSaved(id) }
-		if len(with)+len(without) > 0 && !slices.ContainsFunc(with, hasSaved) {
+		someMasterHasTold := len(with)+len(without) > 0
+		if someMasterHasTold && !slices.ContainsFunc(with, hasSaved) {
 			return id
 		}
 	}

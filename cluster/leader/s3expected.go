@@ -36,7 +36,8 @@ func overdueHeadline(u cluster.S3Usage) string {
 	return fmt.Sprintf("%d buckets are overdue", u.Overdue)
 }
 
-// describeOverdue names a time and no age, so that the text stays the same while the problem lasts.
+// describeOverdue says which upload a bucket expects, and when the last one came. It names a time and not an age, so
+// that the text stays the same while the problem lasts.
 func describeOverdue(e cluster.S3Expected) string {
 	const layout = "2006-01-02 15:04 UTC"
 	upload := "upload"

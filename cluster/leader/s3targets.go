@@ -25,8 +25,8 @@ const (
 	backlogPatience = 5 * time.Minute
 )
 
-// targetProblems reports the trouble of each target. What a problem says has no text of the target, which may
-// change with each attempt, and would then be a new event each time.
+// targetProblems reports the trouble of each target. The errors of a target are never quoted in a problem's What. They
+// may change with each attempt, and each new What is logged as a new event.
 func targetProblems(targets []cluster.S3Target) (problems []cluster.ViewProblem) {
 	for _, t := range targets {
 		first := len(problems)
@@ -55,26 +55,18 @@ func targetProblems(targets []cluster.S3Target) (problems []cluster.ViewProblem)
 // deliveryProblem reports the first of the reasons why a target lacks changes. It returns false if there is none.
 func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 	failing, oldest := time.Duration(t.FailingSeconds)*time.Second, time.Duration(t.OldestSeconds)*time.Second
+	isFarBehind := oldest >= backlogPatience
+	// Each leader times the failures anew, so an old backlog also shows that they have lasted.
+	hasLongFailed := failing >= failurePatience || failing > 0 && isFarBehind
+	comparisonFails := t.Backlog == 0 && t.LastError != "" // without a backlog, the error is not that of a change
 	switch {
 	case t.BucketGone:
 		p = warnProblem(targetBucketGone,
 			"%s has lost its source: that bucket was deleted, and a new bucket of the same name would not be copied",
 			t.Title())
 		return withCommand(p, "", "weedd s3 target remove", t.Name), true
-	case t.Paused == cluster.PausedByOperator:
-		p = infoProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
-		if t.Bucket != "" {
-			p = withFirstStep(p, "if clients have written to a mirror, copy their changes back, because resuming undoes them")
-		}
-		return withCommand(p, "", "weedd s3 target resume", t.Name), true
 	case t.Paused != "":
-		p = warnProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
-		p = withFirstStep(p, "make sure that it should get this cluster's changes")
-		if t.Bucket != "" {
-			p = withFirstStep(p, "it may have newer objects than the bucket: "+
-				"save what you need of those that weedd s3 target compare %s lists", t.Name)
-		}
-		return withCommand(p, "", "weedd s3 target resume", t.Name), true
+		return withCommand(pausedTargetProblem(t), "", "weedd s3 target resume", t.Name), true
 	case t.Promoted:
 		p = warnProblem(targetPromoted, "%s was promoted, and accepts no changes from this cluster", t.Title())
 		return withFirstStep(p, `send the bucket's writers to that site, and follow "Failing back" in SECOND-SITE.md`), true
@@ -82,7 +74,7 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 		p = warnProblem(targetSecret, "%s gets nothing, because its secret cannot be decrypted", t.Title())
 		return withFirstStep(p, "put the missing encryption key back, "+
 			"or give the secret again with weedd s3 target set %s, and --secret-file or --credentials", t.Name), true
-	case failing >= failurePatience, failing > 0 && oldest >= backlogPatience: // each leader counts failures anew
+	case hasLongFailed:
 		p = warnProblem(targetBehind, "%s has failed for %v", t.Title(), failing)
 		return withFirstStep(p,
 			"remove the cause, and weedd goes on by itself; weedd s3 target test %s tries it now (%s)",
@@ -92,11 +84,11 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 		return withFirstStep(p,
 			"remove the cause, and weedd tries them again by itself; weedd s3 target list names one (%s)",
 			t.LastError), true
-	case oldest >= backlogPatience:
+	case isFarBehind:
 		p = warnProblem(targetBehind, "%s is %v behind", t.Title(), oldest)
 		return withFirstStep(p,
 			"wait while its backlog shrinks; if it grows, the target or the link is too slow for the writes"), true
-	case t.Incomplete && t.Backlog == 0 && t.LastError != "":
+	case t.Incomplete && comparisonFails:
 		p = warnProblem(targetIncomplete, "%s may lack objects, because its first copy or comparison fails", t.Title())
 		return withFirstStep(p, "remove the cause, and weedd goes on by itself (%s)", t.LastError), true
 	case t.Incomplete:
@@ -104,4 +96,24 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 			"%s may lack more than its backlog, until its first copy or comparison has finished", t.Title()), true
 	}
 	return p, false
+}
+
+// pausedTargetProblem reports a paused target, and what to check before it is resumed. It is a warning unless an
+// operator has paused the target.
+func pausedTargetProblem(t cluster.S3Target) cluster.ViewProblem {
+	copiesBucket := t.Bucket != ""
+	if t.Paused == cluster.PausedByOperator {
+		p := infoProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
+		if copiesBucket {
+			return withFirstStep(p,
+				"if clients have written to a mirror, copy their changes back, because resuming undoes them")
+		}
+		return p
+	}
+	p := warnProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
+	if copiesBucket {
+		return withFirstStep(p, "it may have newer objects than the bucket: "+
+			"save what you need of those that weedd s3 target compare %s lists", t.Name)
+	}
+	return withFirstStep(p, "make sure that it should get this cluster's changes")
 }

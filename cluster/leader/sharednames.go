@@ -8,8 +8,8 @@ import (
 	"weedd/cluster"
 )
 
-// sharedNameProblems reports the names that several running nodes have. Gossip may still show a node
-// as alive when its successor has arrived.
+// sharedNameProblems reports the names that several running nodes have. A node that has a successor does not count,
+// because gossip may still show it as alive.
 func (t *term) sharedNameProblems(members []cluster.Node) (out []cluster.ViewProblem) {
 	hosts := map[string][]string{}
 	for _, n := range members {

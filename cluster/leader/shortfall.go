@@ -20,38 +20,41 @@ type shortfall struct {
 	bytes int64
 }
 
-// fillShortfalls sets ViewNode.Shortfall on a host with the key disks, and returns the losses that would fit least: of
-// one disk, and of two if the host survives that. A loss that would fit is left out. observed may lack its volumes.
+// fillShortfalls sets ViewNode.Shortfall on a host with the key disks: the bytes that would have no room on the other
+// disks if that node's disk died. It returns the worst loss of one disk, and the worst loss of two if the host is set
+// up for that. A loss whose data would fit on the other disks is left out.
 func (t *term) fillShortfalls(
 	v *cluster.View, observed placement.View, cat *catalog.Catalog, now time.Time,
 ) (worst []shortfall) {
 	if !v.IsOnlyDisks() || !placement.MayLackRoom(observed.Nodes, v.Disks.Losses()) {
 		return nil
 	}
-	if observed.Volumes == nil {
+	if observed.Volumes == nil { // observe leaves them out while the cluster is quiet
 		observed = t.topo.View(cat, now)
 	}
 	const allDirs = ""
 	for i, n := range v.Nodes {
 		v.Nodes[i].Shortfall = placement.Shortfall(observed, n.ID, allDirs)
 	}
-	add := func(lost ...cluster.NodeID) {
-		worst = append(worst, shortfall{lost, placement.NotRebuilt(observed, lost...)})
-	}
 	byShortfall := func(a, b cluster.ViewNode) int { return cmp.Compare(a.Shortfall, b.Shortfall) }
 	if n := slices.MaxFunc(v.Nodes, byShortfall); n.Shortfall > 0 {
-		add(n.ID)
+		worst = append(worst, shortfallAfter(observed, n.ID))
 	}
 	if v.Disks.SurvivesTwo {
 		if pair := worstPair(v.Nodes, observed); pair != nil {
-			add(pair...)
+			worst = append(worst, shortfallAfter(observed, pair...))
 		}
 	}
 	return worst
 }
 
-// worstPair returns the two disks whose loss would fit least; nil if it would fit. Each pair takes a pass over all
-// volumes, so it tries only those with the largest disk, whose loss takes away the most data and room.
+func shortfallAfter(observed placement.View, lost ...cluster.NodeID) shortfall {
+	return shortfall{lost: lost, bytes: placement.NotRebuilt(observed, lost...)}
+}
+
+// worstPair returns the two disks whose loss would leave the most data without room; nil if all data would fit. Each
+// pair takes a pass over all volumes, so only the pairs with the largest disk are tried. Its loss takes away the most
+// data and room.
 func worstPair(nodes []cluster.ViewNode, observed placement.View) (worst []cluster.NodeID) {
 	bySize := func(a, b cluster.ViewNode) int { return cmp.Compare(sizeOfDisks(a), sizeOfDisks(b)) }
 	largest, most := slices.MaxFunc(nodes, bySize), int64(0)
@@ -73,9 +76,11 @@ func sizeOfDisks(n cluster.ViewNode) (size uint64) {
 	return size
 }
 
-// shortfallProblems warns of the losses that would fit least. While a disk is faulty or drained, that has the advice.
+// shortfallProblems warns that the data of a dead disk would have no room on the others. It is silent while a disk is
+// faulty or drained, because that disk's problem has the advice, and while reports are missing.
 func shortfallProblems(v *cluster.View, worst []shortfall) []cluster.ViewProblem {
-	if len(worst) == 0 || len(v.Disks.Faulty())+len(v.Drains) > 0 || v.AwaitsReports() {
+	hasDiskOutOfUse := len(v.Disks.Faulty()) > 0 || len(v.Drains) > 0
+	if len(worst) == 0 || hasDiskOutOfUse || v.AwaitsReports() {
 		return nil
 	}
 	var sentences []string
@@ -91,7 +96,8 @@ func shortfallProblems(v *cluster.View, worst []shortfall) []cluster.ViewProblem
 		"add a disk with weedd disk add, or delete objects; or keep a spare disk at hand")}
 }
 
-// describe says what would follow from the loss, unless one of its nodes is no disk of v.
+// describe returns a sentence on what would follow from the loss. areDisks is false, and there is no sentence, if one
+// of the lost nodes is not on a disk of v.
 func (s shortfall) describe(v *cluster.View) (sentence string, areDisks bool) {
 	var paths []string
 	for _, id := range s.lost {

@@ -31,24 +31,26 @@ type singleHostCount struct {
 	collections      map[string]bool // of those with one copy
 }
 
-// newSingleHostCount returns a counter of the volumes that depend on one host. For that it maps each node to a
-// number that stands for its host. If the nodes that are not being drained are on fewer than two hosts, no volume
-// could do better, and it returns the zero value, which counts nothing.
-// If the cluster is the disks of one host, each disk counts as a host.
+// total returns how many volumes depend on one host.
+func (c *singleHostCount) total() int { return c.single + c.together }
+
+// newSingleHostCount returns a counter of the volumes that depend on one host. If fewer than two hosts are left after
+// the drains, no volume could do better, and it returns the zero value, which counts nothing. If the cluster is the
+// disks of one host, each disk counts as a host.
 func newSingleHostCount(nodes []placement.Node, isOnlyDisks bool) singleHostCount {
-	hostOfNode, numberOfHost, stayingHosts := map[volume.NodeID]int{}, map[string]int{}, map[string]bool{}
-	urlInUse := map[string]bool{}
+	runningURLs := map[string]bool{}
 	for _, n := range nodes {
-		urlInUse[n.URL] = urlInUse[n.URL] || n.Alive && n.URL != ""
-	}
-	for _, n := range nodes {
-		// A node without an address counts as a host of its own.
-		host := cmp.Or(hostOf(n.URL), string(n.ID))
-		if isOnlyDisks || !n.Alive && !n.Replaced && urlInUse[n.URL] {
-			// a running node has its address now, so its real host is unknown
-			host = string(n.ID)
+		if n.Alive && n.URL != "" {
+			runningURLs[n.URL] = true
 		}
-		if numberOfHost[host] == 0 {
+	}
+	hostOfNode, numberOfHost, stayingHosts := map[volume.NodeID]int{}, map[string]int{}, map[string]bool{}
+	for _, n := range nodes {
+		host := string(n.ID)
+		if !isOnlyDisks {
+			host = presumedHost(n, runningURLs)
+		}
+		if _, isNumbered := numberOfHost[host]; !isNumbered {
 			numberOfHost[host] = len(numberOfHost) + 1
 		}
 		hostOfNode[n.ID] = numberOfHost[host]
@@ -62,6 +64,16 @@ func newSingleHostCount(nodes []placement.Node, isOnlyDisks bool) singleHostCoun
 	return singleHostCount{hosts: hostOfNode, collections: map[string]bool{}}
 }
 
+// presumedHost returns the host in the URL of n. A node whose host is unknown counts as a host of its own, named by its
+// id. That is so if it has no URL, or if it is down and a running node has its URL now.
+func presumedHost(n placement.Node, runningURLs map[string]bool) string {
+	mayReturn := !n.Alive && !n.Replaced
+	if mayReturn && runningURLs[n.URL] {
+		return string(n.ID)
+	}
+	return cmp.Or(hostOf(n.URL), string(n.ID))
+}
+
 // add counts vol if it depends on one host. It skips volumes that have no live files, and those that lack
 // copies, which have a problem of their own.
 func (c *singleHostCount) add(vol *cluster.ViewVolume) {
@@ -69,8 +81,11 @@ func (c *singleHostCount) add(vol *cluster.ViewVolume) {
 	if c.hosts == nil || !dependsOnOneHost(e, c.hosts) {
 		return
 	}
-	switch r := vol.Best(); {
-	case r == nil || r.Files <= r.Deleted || e.State == volume.StateExpired || len(e.InSync) < e.Copies():
+	best := vol.Best()
+	hasLiveFiles := best != nil && best.Files > best.Deleted && e.State != volume.StateExpired
+	lacksCopies := len(e.InSync) < e.Copies()
+	switch {
+	case !hasLiveFiles || lacksCopies:
 	case e.Spec.Placement.Copies() == 1:
 		c.single++
 		c.collections[e.Spec.Collection] = true
@@ -110,24 +125,34 @@ func (c *singleHostCount) problems(seen placement.View, s3 *cluster.ViewS3) []cl
 // dependsOnOneHost reports whether there is a host without which the volume cannot be read: the other hosts have no
 // copy in sync, or too few shards. hosts numbers the host of each node.
 func dependsOnOneHost(e *volume.Entry, hosts map[volume.NodeID]int) bool {
-	inShards := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
 	hostOfCopy := make([]int, 0, 32) // the capacity keeps it on the stack
 	for _, h := range e.InSync {
 		hostOfCopy = append(hostOfCopy, hosts[h.Node])
 	}
-	return slices.ContainsFunc(hostOfCopy, func(down int) bool {
-		copies, shards := 0, uint32(0)
-		for i, h := range e.InSync {
-			if hostOfCopy[i] == down {
-				continue
-			}
-			copies++
-			if inShards {
-				shards |= e.Coding.Shards(h.Copy)
-			}
+	for _, host := range hostOfCopy {
+		if !isReadableWithout(e, host, hostOfCopy) {
+			return true
 		}
-		return copies == 0 || inShards && bits.OnesCount32(shards) < e.Coding.Data
-	})
+	}
+	return false
+}
+
+// isReadableWithout reports whether the volume can be read while the host with the number down is gone. hostOfCopy has
+// the number of the host for each copy in e.InSync.
+func isReadableWithout(e *volume.Entry, down int, hostOfCopy []int) bool {
+	inShards := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
+	copiesLeft, shardsLeft := 0, uint32(0)
+	for i, h := range e.InSync {
+		if hostOfCopy[i] == down {
+			continue
+		}
+		copiesLeft++
+		if inShards {
+			shardsLeft |= e.Coding.Shards(h.Copy)
+		}
+	}
+	lacksShards := inShards && bits.OnesCount32(shardsLeft) < e.Coding.Data
+	return copiesLeft > 0 && !lacksShards
 }
 
 // withReplicationCommands adds to p the commands that give the volumes of these collections a second copy, for at
@@ -147,13 +172,12 @@ func withReplicationCommands(p cluster.ViewProblem, seen placement.View, collect
 	return withCommand(p, "", strings.Join(commands, " && "))
 }
 
-// replicationCommand returns the command that gives a second copy to the volumes of a collection that have
-// only one. It chooses the nearest placement that the nodes allow; if they allow none, the error says why the
-// nearest fails. The command names single volumes if the collection has others with another replication, which
-// must keep it.
+// replicationCommand returns the command that gives a second copy to the volumes of a collection that have only one.
+// The command names single volumes if the collection also has volumes with another replication, which must keep it.
+// The error says why the nodes allow no second copy.
 func replicationCommand(seen placement.View, collection string) (command string, err error) {
 	var ids []string
-	disks, others := map[volume.DiskType]bool{}, map[volume.Placement]bool{}
+	disks, otherPlacements := map[volume.DiskType]bool{}, map[volume.Placement]bool{}
 	for _, vol := range seen.Volumes {
 		switch spec := vol.Entry.Spec; {
 		case spec.Collection != collection:
@@ -161,25 +185,36 @@ func replicationCommand(seen placement.View, collection string) (command string,
 			ids = append(ids, vol.Entry.Volume.String())
 			disks[spec.Disk] = true
 		default:
-			others[spec.Placement] = true
+			otherPlacements[spec.Placement] = true
 		}
 	}
+	twoCopies, err := nearestTwoCopies(seen, collection, disks)
+	if err != nil {
+		return "", err
+	}
+	delete(otherPlacements, twoCopies) // volumes that have it already would not change
+	if len(otherPlacements) > 0 {
+		return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(ids, ","), twoCopies), nil
+	}
+	if strings.HasPrefix(collection, "-") { // it would be read as a flag
+		return fmt.Sprintf("weedd replication -- %s %s", volume.ShellQuote(collection), twoCopies), nil
+	}
+	return fmt.Sprintf("weedd replication %s %s", volume.ShellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
+}
+
+// nearestTwoCopies returns the nearest placement of a second copy that the nodes allow on all the disk types. If they
+// allow none, the error says why the nearest fails.
+func nearestTwoCopies(
+	seen placement.View, collection string, disks map[volume.DiskType]bool,
+) (_ volume.Placement, firstRefusal error) {
 	for _, twoCopies := range []volume.Placement{1, 10, 100} { // on another host, rack, data center
-		refused := checkReplicationOn(seen, volume.Spec{Collection: collection, Placement: twoCopies}, disks)
-		err = cmp.Or(err, refused) // the nearest placement's refusal is kept
-		if refused != nil {
-			continue
+		err := checkReplicationOn(seen, volume.Spec{Collection: collection, Placement: twoCopies}, disks)
+		if err == nil {
+			return twoCopies, nil
 		}
-		delete(others, twoCopies) // volumes that have it already would not change
-		if len(others) > 0 {
-			return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(ids, ","), twoCopies), nil
-		}
-		if strings.HasPrefix(collection, "-") { // it would be read as a flag
-			return fmt.Sprintf("weedd replication -- %s %s", volume.ShellQuote(collection), twoCopies), nil
-		}
-		return fmt.Sprintf("weedd replication %s %s", volume.ShellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
+		firstRefusal = cmp.Or(firstRefusal, err)
 	}
-	return "", err
+	return 0, firstRefusal
 }
 
 // checkReplicationOn tries spec on each of the disk types, and returns the first refusal.
@@ -192,28 +227,35 @@ func checkReplicationOn(seen placement.View, spec volume.Spec, disks map[volume.
 }
 
 // soleRoleProblems reports a role that only one of several hosts has. In a cluster without S3 that role is the
-// master. With S3 it is the port of S3, and metadataHostProblems reports on the masters. Ports are judged only while S3
-// is served and all its masters take part, because the port of a master that is down is not known.
+// master. With S3 it is the port of S3, and metadataHostProblems reports on the masters.
 func soleRoleProblems(v *cluster.View) []cluster.ViewProblem {
 	masterHosts := map[string]bool{}
 	for _, m := range v.Masters {
 		masterHosts[hostOf(m.Address)] = true
 	}
-	if v.S3 == nil && len(masterHosts) == 1 {
-		host := hostOf(v.Masters[0].Address)
-		isElsewhere := func(n cluster.ViewNode) bool {
-			return n.ID != v.Masters[0].ID && n.URL != "" && hostOf(n.URL) != host
+	if v.S3 == nil {
+		if len(masterHosts) == 1 {
+			return soleMasterHostProblems(v.Masters[0], v.Nodes)
 		}
-		if slices.ContainsFunc(v.Nodes, isElsewhere) {
-			p := infoProblem(mastersOnOneHost, "one host down would stop new uploads and lookups: only %s runs a master", host)
-			return []cluster.ViewProblem{withFirstStep(p,
-				"if that matters, run masters on three hosts; they join by themselves")}
-		}
-	}
-	if v.S3 == nil || !v.S3.IsServed() || !v.S3.IsWhole() || len(masterHosts) < 2 {
 		return nil
 	}
-	return solePortProblems(v.S3)
+	allPortsAreKnown := v.S3.IsServed() && v.S3.IsWhole() // the port of a master that is down is not
+	if allPortsAreKnown && len(masterHosts) > 1 {
+		return solePortProblems(v.S3)
+	}
+	return nil
+}
+
+// soleMasterHostProblems reports that all masters are on the host of master, if some volume server is on another host.
+func soleMasterHostProblems(master cluster.ViewMaster, nodes []cluster.ViewNode) []cluster.ViewProblem {
+	host := hostOf(master.Address)
+	isElsewhere := func(n cluster.ViewNode) bool { return n.ID != master.ID && n.URL != "" && hostOf(n.URL) != host }
+	if !slices.ContainsFunc(nodes, isElsewhere) {
+		return nil
+	}
+	p := infoProblem(mastersOnOneHost, "one host down would stop new uploads and lookups: only %s runs a master", host)
+	return []cluster.ViewProblem{withFirstStep(p,
+		"if that matters, run masters on three hosts; they join by themselves")}
 }
 
 // solePortProblems warns if the masters that have a port for S3 are all on one host.

@@ -9,17 +9,22 @@ import (
 	"weedd/volume"
 )
 
-// survival returns View.Survives for a view that has its totals. That is "" for several hosts, and for one host
-// without the key disks if all its data has several copies. usual is the replication of the next uploads.
+// survival returns View.Survives, which says what loss of disks a cluster on one host survives. It returns "" for
+// several hosts, and for a host without the key disks whose data all has several copies. v must have its totals.
+// usual is the replication of the next uploads.
 func survival(v *cluster.View, usual volume.Placement, counted *census) string {
-	depending := counted.singleHost
-	isSingle := func(g cluster.ViewGroup) bool { return g.Spec.Placement.Copies() == 1 }
-	switch groups := v.Summary.Groups; {
-	case !v.IsOneHost():
-	case v.Disks != nil:
-		dependsOnOne := usual.Copies() == 1 || depending.single+depending.together > 0
-		return survivalOfDisks(v, dependsOnOne, min(usual.Copies()-1, counted.bearable))
-	case slices.ContainsFunc(groups, isSingle) || len(groups) == 0 && usual.Copies() == 1:
+	if !v.IsOneHost() {
+		return ""
+	}
+	uploadsGetOneCopy := usual.Copies() == 1
+	if v.Disks != nil {
+		dependsOnOneDisk := uploadsGetOneCopy || counted.singleHost.total() > 0
+		bearableLosses := min(usual.Copies()-1, counted.bearable)
+		return survivalOfDisks(v, dependsOnOneDisk, bearableLosses)
+	}
+	hasOneCopy := func(g cluster.ViewGroup) bool { return g.Spec.Placement.Copies() == 1 }
+	willHaveOneCopy := len(v.Summary.Groups) == 0 && uploadsGetOneCopy // the store is still empty
+	if willHaveOneCopy || slices.ContainsFunc(v.Summary.Groups, hasOneCopy) {
 		return "no dead disk: what is on it has a single copy and would be lost, unless RAID or ZFS is below it"
 	}
 	return ""
@@ -30,21 +35,18 @@ func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 func survivalOfHosts(v *cluster.View, usual volume.Placement, depending singleHostCount) string {
 	cannotVote := func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive }
 	voters := slices.DeleteFunc(slices.Clone(v.Masters), cannotVote)
-	onHost, mostOnOne := map[string]int{}, 0
-	for _, m := range voters {
-		onHost[hostOf(m.Address)]++
-		mostOnOne = max(mostOnOne, onHost[hostOf(m.Address)])
-	}
+	hasNoSecondHost := depending.hosts == nil
+	dependsOnOneHost := usual.Copies() == 1 || hasNoSecondHost || depending.total() > 0
 	switch lacking := v.Summary.NotWhole; {
 	case len(v.Nodes) == 0 || v.Survives != "":
 		return ""
 	case v.IsOneHost():
 		return "no lost host: all nodes are on one"
-	case usual.Copies() == 1 || depending.hosts == nil || depending.single+depending.together > 0:
+	case dependsOnOneHost:
 		return "not every lost host: some data is kept on only one"
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
-	case spareMasters(v, voters) < mostOnOne:
+	case spareMasters(v, voters) < mostOnOneHost(voters):
 		return "not every lost host: too few masters would be left, so uploads and S3 would stop"
 	case hostsShareAMachine(v.Nodes):
 		return "perhaps not every lost host: nodes with different addresses run on the same machine"
@@ -53,6 +55,17 @@ func survivalOfHosts(v *cluster.View, usual volume.Placement, depending singleHo
 			volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	}
 	return "the loss of any one host"
+}
+
+// mostOnOneHost returns the largest number of the masters that share a host.
+func mostOnOneHost(masters []cluster.ViewMaster) (most int) {
+	onHost := map[string]int{}
+	for _, m := range masters {
+		host := hostOf(m.Address)
+		onHost[host]++
+		most = max(most, onHost[host])
+	}
+	return most
 }
 
 // hostsShareAMachine reports whether nodes that count as different hosts have reported file systems of the same running
@@ -75,17 +88,31 @@ func hostsShareAMachine(nodes []cluster.ViewNode) bool {
 }
 
 // survivalOfDisks says that a host with the key disks survives the loss of any one or two, or else the first reason why
-// it does not. bearable is how many further losses all volumes survive, also the next ones to be made.
+// it does not. dependsOnOne says that some data is on a single disk. bearable is how many further losses all volumes
+// survive, including those that will be created.
 func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
-	const needed = 3 // disks, and copies of the metadata, of which one can be lost
-	disks, faulty := v.Disks, v.Disks.Faulty()
+	if why := whyDisksCannotBeSpared(v, dependsOnOne); why != "" {
+		return why
+	}
 	cannotVote := func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive || isOnFaultyDisk(v, m.ID) }
 	voters := slices.DeleteFunc(slices.Clone(v.Masters), cannotVote)
-	takingWrites := slices.DeleteFunc(disks.Members(), func(d cluster.HostDisk) bool {
-		drainsIt := func(drain cluster.ViewDrain) bool { return drain.Node == d.Node }
-		return d.IsFaulty() || slices.ContainsFunc(v.Drains, drainsIt)
-	})
-	switch lacking := v.Summary.NotWhole; {
+	if !v.Disks.SurvivesTwo {
+		return survivalOfOne(v, len(voters))
+	}
+	const disksPerUpload = 2
+	serviceSpares := min(spareMasters(v, voters), countWritableDisks(v)-disksPerUpload)
+	return survivalOfTwo(v, bearable, serviceSpares)
+}
+
+// neededToLoseOne is how many disks, and how many copies of the metadata, a host needs to survive the loss of one.
+const neededToLoseOne = 3
+
+// whyDisksCannotBeSpared returns the first reason why a host may not survive the loss of a disk, among those that do
+// not depend on how many losses it is set up for; "" if none applies.
+func whyDisksCannotBeSpared(v *cluster.View, dependsOnOne bool) string {
+	disks, faulty := v.Disks, len(v.Disks.Faulty())
+	hasUnreadableData := slices.ContainsFunc(v.Problems, isUnreadable)
+	switch {
 	case disks.Converting != "":
 		return "no dead disk yet: the conversion is not over"
 	case disks.Trial:
@@ -96,32 +123,51 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 		return "not every dead disk: some data is kept on only one"
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
-	case len(faulty) > disks.Losses() && slices.ContainsFunc(v.Problems, isUnreadable):
+	case hasUnreadableData && hasTooManyFaulty(disks):
 		return "no further disk: too many are out of use already, and some data cannot be read"
-	case len(faulty) == 0 && slices.ContainsFunc(v.Problems, isUnreadable):
+	case hasUnreadableData && faulty == 0:
 		return "no further disk: some data cannot be read already"
-	case len(disks.Members())-len(faulty) < needed:
+	case len(disks.Members())-faulty < neededToLoseOne:
 		return "no further disk: those that are left can spare none"
-	case len(takingWrites) < needed:
+	case countWritableDisks(v) < neededToLoseOne:
 		return "not every dead disk: a disk is drained, so the loss of another would stop all uploads"
-	case disks.SurvivesTwo:
-		spareVoters, spareForUploads := spareMasters(v, voters), len(takingWrites)-2
-		return survivalOfTwo(disks, lacking > 0, bearable, min(spareVoters, spareForUploads))
+	}
+	return ""
+}
+
+// countWritableDisks counts the disks of the store that are neither faulty nor drained.
+func countWritableDisks(v *cluster.View) (n int) {
+	for _, d := range v.Disks.Members() {
+		hasDrain := slices.ContainsFunc(v.Drains, func(drain cluster.ViewDrain) bool { return drain.Node == d.Node })
+		if !d.IsFaulty() && !hasDrain {
+			n++
+		}
+	}
+	return n
+}
+
+// survivalOfOne says that a host which is set up to lose one disk survives that, or else the first reason why it does
+// not. voters is the number of its masters that work and have a vote.
+func survivalOfOne(v *cluster.View, voters int) string {
+	hasFaultyDisk := len(v.Disks.Faulty()) > 0
+	isMetadataBehind := v.S3 != nil && !v.S3.IsWhole()
+	isFull := func(m cluster.NamesMember) bool { return m.Full }
+	switch lacking := v.Summary.NotWhole; {
 	case lacking > 0:
 		return fmt.Sprintf("no further disk yet: %s %s copies or shards",
 			volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	case slices.ContainsFunc(v.Summary.Dirs, func(d cluster.ViewDir) bool { return isOnFaultyDisk(v, d.Node) }):
 		return "no further disk yet: the copies on the faulty one are not rebuilt"
-	case len(voters) < needed && len(faulty) > 0:
+	case voters < neededToLoseOne && hasFaultyDisk:
 		return "not every further disk: all data has its copies, but the metadata has fewer than three, " +
 			"and the loss of one more would stop the store"
-	case len(voters) < needed || v.S3 != nil && !v.S3.IsWhole():
+	case voters < neededToLoseOne || isMetadataBehind:
 		return "not every dead disk yet: a copy of the metadata is not up to date"
-	case v.S3 != nil && slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool { return m.Full }):
+	case v.S3 != nil && slices.ContainsFunc(v.S3.Members, isFull):
 		return "not every dead disk: one with the metadata is full, so the loss of another would stop all uploads"
-	case doubtOf(disks) != "":
-		return doubtOf(disks)
-	case len(faulty) > 0:
+	case doubtOf(v.Disks) != "":
+		return doubtOf(v.Disks)
+	case hasFaultyDisk:
 		return "any one further disk, not this host"
 	}
 	return "any one disk, not this host"
@@ -139,47 +185,59 @@ func doubtOf(disks *cluster.HostDisks) string {
 	return ""
 }
 
-// survivalOfTwo is for a host that is set up to survive the loss of two disks. The data can bear ofData further
-// losses, and uploads and the metadata go on after ofService.
-func survivalOfTwo(disks *cluster.HostDisks, lacksCopies bool, ofData, ofService int) string {
-	faulty, further := len(disks.Faulty()), ""
-	if faulty > 0 {
-		further = "further "
-	}
+// survivalOfTwo says how many further disks a host can lose that is set up to lose two, and why if they are fewer.
+// dataSpares is how many losses all data survives. serviceSpares is after how many uploads and the metadata still work.
+func survivalOfTwo(v *cluster.View, dataSpares, serviceSpares int) string {
+	hasFaultyDisk, lacksCopies := len(v.Disks.Faulty()) > 0, v.Summary.NotWhole > 0
+	survivesTwo := dataSpares >= 2 && serviceSpares >= 2
 	switch {
-	case ofData == 0:
+	case dataSpares == 0:
 		return "no further disk yet: some volumes have no copy or shard to spare"
-	case ofService <= 0:
+	case serviceSpares <= 0:
 		return "not every further disk: all data has a copy to spare, but the metadata has none, " +
 			"and the loss of one more would stop the store"
-	case doubtOf(disks) != "":
-		return doubtOf(disks)
-	case ofData >= 2 && ofService >= 2:
-		return "any two " + further + "disks, not this host"
-	case faulty > 0:
+	case doubtOf(v.Disks) != "":
+		return doubtOf(v.Disks)
+	case survivesTwo && hasFaultyDisk:
+		return "any two further disks, not this host"
+	case survivesTwo:
+		return "any two disks, not this host"
+	case hasFaultyDisk:
 		return "any one further disk, not this host"
-	case ofData == 1 && lacksCopies:
+	case dataSpares == 1 && lacksCopies:
 		return "any one disk, not yet two: some volumes lack a copy or shards"
-	case ofData == 1:
+	case dataSpares == 1:
 		return "any one disk, not yet two: some volumes have a lower replication; " +
 			"run weedd disk survive 2, unless it is still running"
 	}
 	return "any one disk, not yet two: fewer than five copies of the metadata are up to date and have room"
 }
 
-// spareMasters returns how many of the voters that work can be lost before the cluster's state or the metadata of S3
-// has no majority.
+// spareMasters returns how many of the working voters can be lost, so that both raft groups keep their majority: that
+// of the catalog, and that of S3's metadata.
 func spareMasters(v *cluster.View, working []cluster.ViewMaster) int {
-	votes := len(slices.DeleteFunc(slices.Clone(v.Masters), func(m cluster.ViewMaster) bool { return !m.Voter }))
-	spare := len(working) - majorityOf(votes)
+	voters := countWhere(v.Masters, func(m cluster.ViewMaster) bool { return m.Voter })
+	spare := len(working) - majorityOf(voters)
 	if v.S3 == nil || len(v.S3.Members) == 0 {
 		return spare
 	}
-	voters := slices.DeleteFunc(slices.Clone(v.S3.Members), func(m cluster.NamesMember) bool { return !m.Voter })
-	sound := slices.DeleteFunc(slices.Clone(voters), func(m cluster.NamesMember) bool {
-		return !m.Alive || !m.Current || m.Full || m.Damage != "" || isOnFaultyDisk(v, m.ID)
-	})
-	return min(spare, len(sound)-majorityOf(len(voters)))
+	return min(spare, spareMetadataVoters(v))
+}
+
+// spareMetadataVoters returns how many more sound voters the metadata of S3 has than its majority needs.
+func spareMetadataVoters(v *cluster.View) int {
+	voters, sound := 0, 0
+	for _, m := range v.S3.Members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		hasDiskTrouble := m.Full || m.Damage != "" || isOnFaultyDisk(v, m.ID)
+		if m.Alive && m.Current && !hasDiskTrouble {
+			sound++
+		}
+	}
+	return sound - majorityOf(voters)
 }
 
 func majorityOf(votes int) int { return votes/2 + 1 }

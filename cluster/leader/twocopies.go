@@ -86,8 +86,8 @@ func (s *shortages) end(wanted place) {
 
 const loneWrites problemType = "lone-writes"
 
-// loneWriteProblems counts the writes that were lately acknowledged with one copy. They are at risk only while a
-// volume lacks its second one. Nodes that are down count, too: they may have the only copy.
+// loneWriteProblems warns of the writes that were lately acknowledged with one copy, as long as some volume lacks its
+// second copy. The writes of nodes that are down count too, since such a node may have the only copy.
 func loneWriteProblems(members []cluster.Node, troubled placement.View, v *cluster.View) []cluster.ViewProblem {
 	var writes uint64
 	for _, n := range members {

@@ -14,7 +14,8 @@ type unknownHealth struct {
 	since time.Time // zero while the health is known
 }
 
-// seconds returns cluster.View.UnknownSeconds for the latest view.
+// seconds notes whether the health of the latest view v is "not known yet", and returns for how long it has been so; 0
+// if the health is known.
 func (u *unknownHealth) seconds(v cluster.View, now time.Time) int64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -94,7 +94,6 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	const defaultCollection = ""
 	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
 	mainSpec := t.mainSpec(cat, &v, usual)
-	main := mainSpec.Placement
 	drainOf := func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) }
 	v.Space = t.space.sum(v.Nodes, mainSpec, drainOf)
 	t.addDeletedObjects(&v)
@@ -152,10 +151,11 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		t.clusterProblems(troubled, &adv),
 		t.floating.problems(v.Floating, now),
 	)
-	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
+	mayLackServers := now.Sub(t.began) < startupGrace
+	v.Problems = adv.withUnheardServers(v.Problems, mayLackServers)
 	dropHopelessEstimate(&v)
-	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, main, counted)
-	v.HostsSurvive = survivalOfHosts(&v, main, counted.singleHost)
+	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, mainSpec.Placement, counted)
+	v.HostsSurvive = survivalOfHosts(&v, mainSpec.Placement, counted.singleHost)
 	v.OutOfReach = adv.findOutOfReach(troubled)
 	adviseOnOutOfReach(&v)
 	adviseOnUnusedFiles(v.Problems)
@@ -194,18 +194,22 @@ func (t *term) spaceProblems(adv *adviser, usual volume.Placement, now time.Time
 	return slices.Concat(t.roomMaker.problems(now), nearlyFullProblems(adv.view))
 }
 
-// observe returns what the nodes report, and the census: the counts and the page of volumes that answer q. A pass
-// over all volumes is slow in a large cluster. So if the last census still holds, and there is no drain, disk
-// trouble, stray copy or troubled volume, observe returns that census and a placement.View without volumes. A leader
-// within startupGrace always makes the pass, and also updates the progress of repairs, drains and moves.
+// observe returns what the nodes report, and the census: the counts and the page of volumes that answer q.
+//
+// A pass over all volumes is slow in a large cluster. So while nothing needs advice and the last census still holds,
+// observe returns that census and a placement.View without volumes. A new leader always makes the pass, and also counts
+// the progress of repairs, drains and moves.
 func (t *term) observe(
 	cat *catalog.Catalog, v *cluster.View, q cluster.ViewQuery, now time.Time,
 ) (placement.View, *census) {
 	young := now.Sub(t.began) < startupGrace
-	if !young && len(cat.Drains()) == 0 && !slices.ContainsFunc(v.Nodes, hasDiskTrouble) {
+	disksNeedAdvice := len(cat.Drains()) > 0 || slices.ContainsFunc(v.Nodes, hasDiskTrouble)
+	if !young && !disksNeedAdvice {
 		observed := t.topo.ViewWithoutVolumes(cat, now)
-		if known := t.censuses.find(observed, v, q); known != nil && known.isQuiet() && len(observed.Strays) == 0 {
-			return observed, known
+		cached := t.censuses.find(observed, v, q)
+		volumesAreQuiet := cached != nil && cached.isQuiet()
+		if volumesAreQuiet && len(observed.Strays) == 0 {
+			return observed, cached
 		}
 	}
 	observed := t.topo.View(cat, now)
@@ -284,14 +288,19 @@ func (t *term) clusterProblems(troubled placement.View, adv *adviser) (out []clu
 		out = append(out, infoProblem(compactionOff,
 			"automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}
-	if w := placement.UnsureVolumes(troubled, t.opt.Placement); w.Count > 0 {
-		out = append(out, adv.unsureProblem(w))
+	if unsure := placement.UnsureVolumes(troubled, t.opt.Placement); unsure.Count > 0 {
+		out = append(out, adv.unsureProblem(unsure))
 	}
-	for _, w := range catalog.BlockedFeatures(t.opt.Log.Allows) {
-		var e *cluster.UpgradeError
-		if errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 {
-			// a master that is merely down has its own problem
-			out = append(out, infoProblem(upgradeAwaited, "%s %v", w.What, e))
+	return append(out, upgradeProblems(t.opt.Log)...)
+}
+
+// upgradeProblems reports the features that wait for the upgrade of an old master. A master that is merely down blocks
+// them too, but has its own problem.
+func upgradeProblems(log Log) (out []cluster.ViewProblem) {
+	for _, feature := range catalog.BlockedFeatures(log.Allows) {
+		refusal, ok := errors.AsType[*cluster.UpgradeError](log.Allows(feature.Version))
+		if ok && len(refusal.Old()) > 0 {
+			out = append(out, infoProblem(upgradeAwaited, "%s %v", feature.What, refusal))
 		}
 	}
 	return out
@@ -326,7 +335,9 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	usable := available + shown.Count(cluster.CopyUnheard) // a new leader gives unreported copies the benefit of the doubt
 	isAbsentPrimary := func(c cluster.ViewCopy) bool { return c.Node == e.Primary && c.State == cluster.CopyAway }
 	switch {
-	case e.Unsure, e.Fork != nil && usable > 0: // unsureProblem and forkProblems report these
+	case e.Unsure: // unsureProblem reports it
+		return cluster.ViewProblem{}, false
+	case e.Fork != nil && usable > 0: // forkProblems reports it
 		return cluster.ViewProblem{}, false
 	case e.State == volume.StateNew && e.Adopted():
 		return adoptionProblem(vol)
@@ -366,49 +377,67 @@ func describeUnavailable(vol cluster.ViewVolume) string {
 	return " (" + strings.Join(out, ", ") + ")"
 }
 
-// damagedRecordProblems reports the records of the copy r that scrubbing has found damaged, and that no other copy
-// could repair. e is the entry that lists the copy. If a server that is down or a missing directory
-// may have good bytes, the advice is to bring that back. Otherwise the files are lost, and the advice is about them;
-// but lost blobs of S3 are left to the check of S3's objects, unless they keep a new copy from joining.
+// damagedRecordProblems reports the records of the copy r on node that scrubbing has found damaged, and that no other
+// copy could repair. e is the entry that lists the copy.
 func (a *adviser) damagedRecordProblems(
 	node volume.NodeID, r *volume.CopyReport, e *volume.Entry,
 ) []cluster.ViewProblem {
-	if r == nil || r.Damaged == 0 || r.Unrepairable { // rewriteProblems reports shards that cannot be repaired
+	hasDamage := r != nil && r.Damaged != 0
+	if !hasDamage || r.Unrepairable { // rewriteProblems reports shards that cannot be repaired
 		return nil
 	}
 	isAnother := func(h volume.Holder) bool { return h.Node != node }
 	if r.State == volume.CopyFailed && slices.ContainsFunc(e.InSync, isAnother) {
-		// it accepts no repair, so its files may be intact there
-		return nil
+		return nil // a failed copy accepts no repair, so the other copy may well have the files intact
 	}
 	p := errorProblem(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired",
 		r.Volume, volume.Count(r.Damaged, "record"), node)
 	if r.BadFiles != "" {
 		p.What += "; no copy that is up has intact data of " + r.BadFiles
 	}
-	for _, h := range slices.Concat(e.InSync, e.Joining) {
-		if n, ok := a.expectedBack(h.Node); ok { // its copy may have good bytes
-			return []cluster.ViewProblem{a.adviseOnDownServer(p, n)}
-		}
+	if advised, found := a.adviseOnGoodBytes(p, r, e); found {
+		return []cluster.ViewProblem{advised}
 	}
-	// A missing directory may hold a copy or shards of this volume.
+	return a.adviseOnLostRecords(p, node, r, e)
+}
+
+// adviseOnGoodBytes looks for a server that is down, or a missing directory, which may have good bytes for the damaged
+// copy r. If it finds one, it returns p with the advice to bring that back.
+func (a *adviser) adviseOnGoodBytes(
+	p cluster.ViewProblem, r *volume.CopyReport, e *volume.Entry,
+) (advised cluster.ViewProblem, found bool) {
+	if down, ok := a.firstExpectedBack(slices.Concat(e.InSync, e.Joining)); ok {
+		return a.adviseOnDownServer(p, down), true
+	}
 	at, lacksDir := placement.FindMissingDir(a.observed)
-	if lacksDir && (len(e.InSync) < e.Copies() || e.Coding != nil || r.BadFiles != "") {
+	mayHaveCopyOrShards := len(e.InSync) < e.Copies() || e.Coding != nil
+	filesAreAtStake := r.BadFiles != ""
+	if lacksDir && (mayHaveCopyOrShards || filesAreAtStake) {
 		p.What = fmt.Sprintf("%s; %s of node %s may have intact data, but cannot be used", p.What, at.Dir, at.Node)
-		return []cluster.ViewProblem{a.adviseOnAwaited(p, at)}
+		return a.adviseOnAwaited(p, at), true
 	}
-	if ids := strings.Fields(r.BadFiles); len(ids) > 0 { // the report names file ids
-		if len(ids) == r.Damaged && a.isLeftToMetadata(e) { // ids covers all damage, and they are blobs of S3
-			return a.blockingBlobProblems(p, node, e)
-		}
-		// the entry forgets a holder once it is replaced
-		return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, ids))
+	return p, false
+}
+
+// adviseOnLostRecords adds advice to the problem p of damaged records for which no good bytes are known. If all of them
+// are blobs that the check of S3's objects reports, p is dropped, unless they keep a new copy from joining.
+func (a *adviser) adviseOnLostRecords(
+	p cluster.ViewProblem, node volume.NodeID, r *volume.CopyReport, e *volume.Entry,
+) []cluster.ViewProblem {
+	ids := strings.Fields(r.BadFiles)
+	if len(ids) == 0 {
+		p.What += "; /admin/scrub on that node has the details"
+		p = withFirstStep(p,
+			"delete the files that it names, or upload them again; if it names none, see limit 17 in LIMITS.md")
+		url := a.url(node)
+		p = withCommand(p, url, "weedd volume check --server", url, "--volume", r.Volume.String())
+		return []cluster.ViewProblem{p}
 	}
-	p.What += "; /admin/scrub on that node has the details"
-	p = withFirstStep(p,
-		"delete the files that it names, or upload them again; if it names none, see limit 17 in LIMITS.md")
-	url := a.url(node)
-	return []cluster.ViewProblem{withCommand(p, url, "weedd volume check --server", url, "--volume", r.Volume.String())}
+	if allAreNamed := len(ids) == r.Damaged; allAreNamed && a.isLeftToMetadata(e) {
+		return a.blockingBlobProblems(p, node, e)
+	}
+	// Any server that is down may have an old copy, because the entry forgets a holder once it is replaced.
+	return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, ids))
 }
 
 // nodeProblems reports volume servers and their disks.
@@ -449,8 +478,10 @@ func unreadyProblems(n cluster.ViewNode, name string) []cluster.ViewProblem {
 // absenceProblem reports a volume server that is down or was replaced.
 func (a *adviser) absenceProblem(n cluster.ViewNode, name string) (p cluster.ViewProblem, isAbsent bool) {
 	const wholeNode = ""
-	switch drain, draining := a.coveringDrain(n.ID, wholeNode); {
-	case !n.Alive && draining && drain.Work.Copies == 0:
+	drain, draining := a.coveringDrain(n.ID, wholeNode)
+	isEmptied := draining && drain.Work.Copies == 0
+	switch {
+	case !n.Alive && isEmptied:
 		return infoProblem(nodeDrained, "volume server %s is down and drained", name), true
 	case n.ReplacedBy != "":
 		return errorProblem(nodeReplaced, "volume server %s was replaced by a new one with its name or address; "+
@@ -458,12 +489,17 @@ func (a *adviser) absenceProblem(n cluster.ViewNode, name string) (p cluster.Vie
 	case !n.Alive:
 		p = errorProblem(nodeDown, "volume server %s %s", name, a.describeDown(n.URL, n.Stopped))
 		p.Planned = n.Stopped
-		if a.absent[n.ID] && !draining && !a.wrongKey.has(n.URL) {
+		if a.mayBeLost(n.ID, n.URL) && !draining {
 			p = withGiveUpHint(p, "weedd drain", a.address(n.ID))
 		}
 		return a.adviseOnDownServer(p, n), true
 	}
 	return p, false
+}
+
+// mayBeLost reports whether a node has been absent for long, and its host is not known to run with another key.
+func (a *adviser) mayBeLost(id volume.NodeID, address string) bool {
+	return a.absent[id] && !a.wrongKey.has(address)
 }
 
 func (a *adviser) describeDown(address string, planned bool) string {
@@ -482,78 +518,95 @@ const asideAdvice = "save what you need with weedd volume export, delete what wa
 // directory get a problem each. Folders that were moved aside share one problem, and those known to have files
 // that exist nowhere else share another.
 func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) {
-	movedCount, uniqueCount := 0, 0
-	var last, unique volume.SetAside
-	for _, a := range n.Aside {
-		if a.Only > 0 { // it has files that its volume lacks
-			uniqueCount++
-			unique = a
-			continue
+	var unique, moved []volume.SetAside
+	for _, aside := range n.Aside {
+		switch {
+		case aside.Only > 0: // it has files that its volume lacks
+			unique = append(unique, aside)
+		case aside.Moved:
+			moved = append(moved, aside)
+		default:
+			out = append(out, unusableFilesProblem(aside, name))
 		}
-		if a.Moved {
-			movedCount++
-			last = a
-			continue
-		}
-		if a.Bare { // only an index of shards, without data
-			p := warnProblem(indexLeftOver, "volume server %s: %s is not used: %s", name, a.Path, a.Reason)
-			out = append(out, withFirstStep(p,
-				"if its shards are on a disk that weedd was not given, add that disk; "+
-					"otherwise move it, its .ecj and its .vif out of that directory; then restart weedd there"))
-			continue
-		}
-		p := errorProblem(filesUnusable, "volume server %s: %s is set aside: %s", name, a.Path, a.Reason)
-		out = append(out, withFirstStep(p,
-			"remove the cause, or move the volume's files out of that directory; then restart weedd there"))
 	}
-	if uniqueCount > 0 {
+	if len(unique) > 0 {
+		example := unique[len(unique)-1]
 		p := warnProblem(asideUnique,
 			"volume server %s: %d of the directories set aside have files that exist nowhere else; one is %s: %s",
-			name, uniqueCount, unique.Path, unique.Reason)
+			name, len(unique), example.Path, example.Reason)
 		out = append(out, withFirstStep(p, asideAdvice))
 	}
-	switch {
-	case movedCount == 1:
-		p := warnProblem(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason)
-		out = append(out, withFirstStep(p, asideAdvice))
-	case movedCount > 1:
-		p := warnProblem(asideKept, "volume server %s: %d directories are set aside and not served; one is %s: %s",
-			name, movedCount, last.Path, last.Reason)
-		out = append(out, withFirstStep(p, asideAdvice))
+	if len(moved) > 0 {
+		out = append(out, withFirstStep(movedAsideProblem(moved, name), asideAdvice))
 	}
 	return out
 }
 
-// masterProblems reports masters that are down, or too old for the commands that were used.
-// early means that the leader is new, so that gossip may not have met them yet.
-func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.ViewProblem) {
+// unusableFilesProblem reports files of a volume that the server called name cannot use, and has left in place.
+func unusableFilesProblem(aside volume.SetAside, name string) cluster.ViewProblem {
+	if aside.Bare { // only an index of shards, without data
+		p := warnProblem(indexLeftOver, "volume server %s: %s is not used: %s", name, aside.Path, aside.Reason)
+		return withFirstStep(p,
+			"if its shards are on a disk that weedd was not given, add that disk; "+
+				"otherwise move it, its .ecj and its .vif out of that directory; then restart weedd there")
+	}
+	p := errorProblem(filesUnusable, "volume server %s: %s is set aside: %s", name, aside.Path, aside.Reason)
+	return withFirstStep(p,
+		"remove the cause, or move the volume's files out of that directory; then restart weedd there")
+}
+
+// movedAsideProblem counts the folders that the server called name has moved aside, and describes the last.
+func movedAsideProblem(moved []volume.SetAside, name string) cluster.ViewProblem {
+	last := moved[len(moved)-1]
+	if len(moved) == 1 {
+		return warnProblem(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason)
+	}
+	return warnProblem(asideKept, "volume server %s: %d directories are set aside and not served; one is %s: %s",
+		name, len(moved), last.Path, last.Reason)
+}
+
+// masterProblems reports masters that are down, or too old for the protocol version in use. A new leader's gossip may
+// not have met all masters yet, so those are only called unseen.
+func (a *adviser) masterProblems(usedVersion uint8, leaderIsNew bool) (out []cluster.ViewProblem) {
 	for _, m := range a.view.Masters {
-		name, first := cmp.Or(m.Address, string(m.ID)), len(out)
-		hasItsAddress := func(o cluster.ViewMaster) bool { return o.Alive && o.Internal == m.Address }
-		switch {
-		case isOnFaultyDisk(a.view, m.ID):
-		case m.ID == "" && early:
-			out = append(out, warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name))
-		case isSurplusMaster(a.view, m):
-			p := errorProblem(masterDown, "a master that was taken off its disk still counts")
-			out = append(out, withCommand(p, "", "weedd master remove", m.RaftID))
-		case m.ID == "" && slices.ContainsFunc(a.view.Masters, hasItsAddress):
-			p := errorProblem(masterDown,
-				"the master that had the address %s is down; another master has that address now", name)
-			out = append(out, withFirstStep(p, "start weedd on each master's host where it does not run; "+
-				"if that master is permanently lost, run weedd master remove %s", m.RaftID))
-		case !m.Alive:
-			p := errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
-			p.Planned = m.Stopped
-			if a.absent[m.ID] && !a.wrongKey.has(m.Address) {
-				p = withGiveUpHint(p, "weedd master remove", a.masterArgument(m))
-			}
-			out = append(out, a.adviseOnDownHost(p, m.ID, m.Name, m.Address))
-		case m.Version < usedVersion && m.Version > 0: // 0 means that its version is not known
-			out = append(out, errorProblem(masterOld, "master %s cannot follow: it has protocol version %d, "+
-				"but the masters already use version %d; upgrade it", name, m.Version, usedVersion))
+		if isOnFaultyDisk(a.view, m.ID) {
+			continue
 		}
-		about(name, out[first:]...)
+		name := cmp.Or(m.Address, string(m.ID))
+		if p, ok := a.masterProblem(m, name, usedVersion, leaderIsNew); ok {
+			out = append(out, about(name, p)...)
+		}
 	}
 	return out
+}
+
+// masterProblem returns the first problem that applies to the master m, which is called name.
+func (a *adviser) masterProblem(
+	m cluster.ViewMaster, name string, usedVersion uint8, leaderIsNew bool,
+) (p cluster.ViewProblem, ok bool) {
+	isUnseen := m.ID == ""
+	hasItsAddress := func(other cluster.ViewMaster) bool { return other.Alive && other.Internal == m.Address }
+	switch {
+	case isUnseen && leaderIsNew:
+		return warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name), true
+	case isSurplusMaster(a.view, m):
+		p = errorProblem(masterDown, "a master that was taken off its disk still counts")
+		return withCommand(p, "", "weedd master remove", m.RaftID), true
+	case isUnseen && slices.ContainsFunc(a.view.Masters, hasItsAddress):
+		p = errorProblem(masterDown,
+			"the master that had the address %s is down; another master has that address now", name)
+		return withFirstStep(p, "start weedd on each master's host where it does not run; "+
+			"if that master is permanently lost, run weedd master remove %s", m.RaftID), true
+	case !m.Alive:
+		p = errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
+		p.Planned = m.Stopped
+		if a.mayBeLost(m.ID, m.Address) {
+			p = withGiveUpHint(p, "weedd master remove", a.masterArgument(m))
+		}
+		return a.adviseOnDownHost(p, m.ID, m.Name, m.Address), true
+	case m.Version < usedVersion && m.Version > 0: // 0 means that its version is not known
+		return errorProblem(masterOld, "master %s cannot follow: it has protocol version %d, "+
+			"but the masters already use version %d; upgrade it", name, m.Version, usedVersion), true
+	}
+	return p, false
 }

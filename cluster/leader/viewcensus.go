@@ -26,31 +26,33 @@ type census struct {
 // countVolumes makes the census of observed for a query: the totals, the page of volumes, and which volumes are
 // troubled or had records repaired. v has the nodes and the foreign volumes.
 func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
-	s := &census{
+	counted := &census{
 		page:       cluster.View{Foreign: v.Foreign},
 		singleHost: newSingleHostCount(observed.Nodes, v.IsOnlyDisks()),
+		bearable:   math.MaxInt,
 	}
-	alive, b := aliveNodes(v.Nodes), summary.NewBuilder(q, v.Names())
-	var shown cluster.ViewVolume
-	s.bearable = math.MaxInt
+	alive, builder := aliveNodes(v.Nodes), summary.NewBuilder(q, v.Names())
 	works := func(h volume.Holder) bool { return alive[h.Node] && !isOnFaultyDisk(v, h.Node) }
+	hasRepairedRecords := func(c placement.Copy) bool { return c.Report.Mended > 0 }
+	var shown cluster.ViewVolume // its memory is reused for all volumes
 	for i := range observed.Volumes {
 		vol := &observed.Volumes[i]
 		alive.fill(&shown, vol)
-		if troubled := b.Add(&shown); troubled {
-			s.troubled = append(s.troubled, i)
-			s.needsPlans = s.needsPlans || needsPlan(vol)
+		if troubled := builder.Add(&shown); troubled {
+			counted.troubled = append(counted.troubled, i)
+			counted.needsPlans = counted.needsPlans || needsPlan(vol)
 		}
-		if slices.ContainsFunc(vol.Copies, func(c placement.Copy) bool { return c.Report.Mended > 0 }) {
-			s.repaired = append(s.repaired, i)
+		if slices.ContainsFunc(vol.Copies, hasRepairedRecords) {
+			counted.repaired = append(counted.repaired, i)
 		}
-		s.singleHost.add(&shown)
+		counted.singleHost.add(&shown)
 		if v.Disks != nil && vol.Entry.State != volume.StateNew {
-			s.bearable, s.widest = min(s.bearable, vol.BearableLosses(works)), max(s.widest, vol.NodesNeeded())
+			counted.bearable = min(counted.bearable, vol.BearableLosses(works))
+			counted.widest = max(counted.widest, vol.NodesNeeded())
 		}
 	}
-	b.Finish(&s.page, func(i int) cluster.ViewVolume { return alive.show(&observed.Volumes[i]) })
-	return s
+	builder.Finish(&counted.page, func(i int) cluster.ViewVolume { return alive.show(&observed.Volumes[i]) })
+	return counted
 }
 
 // needsPlan reports whether the advice for vol comes from a plan that has to see all volumes.
@@ -97,20 +99,32 @@ func (alive liveness) show(vol *placement.Volume) (out cluster.ViewVolume) {
 
 // fill writes vol into out as operators see it, with the state of each copy. It reuses the memory of out.
 func (alive liveness) fill(out *cluster.ViewVolume, vol *placement.Volume) {
-	out.Entry, out.Copies = *vol.Entry, slices.Grow(out.Copies[:0], len(vol.Entry.InSync)+len(vol.Entry.Joining))
-	for i, hs := range [][]volume.Holder{vol.Entry.InSync, vol.Entry.Joining} {
-		for _, h := range hs {
-			c := cluster.ViewCopy{Node: h.Node, InSync: i == 0, Bad: vol.WhyBad(h)}
-			for _, r := range vol.Copies {
-				// Any report of that node will do, but the one of this very copy is preferred.
-				if r.Node == h.Node && (c.Report == nil || r.Report.Copy == h.Copy) {
-					c.Report = r.Report
-				}
-			}
-			c.State = cluster.CopyStateOf(h, c.InSync, alive[h.Node], c.Bad, c.Report)
+	e := vol.Entry
+	out.Entry, out.Copies = *e, slices.Grow(out.Copies[:0], len(e.InSync)+len(e.Joining))
+	add := func(holders []volume.Holder, inSync bool) {
+		for _, h := range holders {
+			c := cluster.ViewCopy{Node: h.Node, InSync: inSync, Bad: vol.WhyBad(h), Report: reportFor(vol, h)}
+			c.State = cluster.CopyStateOf(h, inSync, alive[h.Node], c.Bad, c.Report)
 			out.Copies = append(out.Copies, c)
 		}
 	}
+	const inSync, joining = true, false
+	add(e.InSync, inSync)
+	add(e.Joining, joining)
+}
+
+// reportFor returns the report of the copy h. If its node has reported only other copies of vol, it returns the first
+// of those; nil if there is none.
+func reportFor(vol *placement.Volume, h volume.Holder) (report *volume.CopyReport) {
+	for _, c := range vol.Copies {
+		if c.Node != h.Node {
+			continue
+		}
+		if report == nil || c.Report.Copy == h.Copy {
+			report = c.Report
+		}
+	}
+	return report
 }
 
 // viewVolume returns vol in the form that operators see, with every copy marked as away. It is for callers

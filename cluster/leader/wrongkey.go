@@ -27,8 +27,8 @@ func (t *term) findWrongKeyHosts(members []cluster.Node) wrongKeyHosts {
 
 func (h wrongKeyHosts) has(address string) bool { return h[hostOf(address)] != "" }
 
-// clearPlannedStops removes the mark of a planned stop from the nodes of v on these hosts. The stop is the
-// last that gossip has heard of them, but they have started again since, with another key.
+// clearPlannedStops removes the mark of a planned stop from the nodes of v whose hosts run with another key. The last
+// that gossip has heard of such a node is its stop, but it has started again since.
 func (h wrongKeyHosts) clearPlannedStops(v *cluster.View) {
 	for i, n := range v.Nodes {
 		v.Nodes[i].Stopped = n.Stopped && !h.has(n.URL)
