@@ -35,7 +35,7 @@ type balancer struct {
 func (b *balancer) currentPlan(view placement.View, settings placement.Settings, now time.Time) placement.BalancePlan {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.plannedAt.IsZero() && now.Sub(b.plannedAt) < 2*b.planInterval() {
+	if isRecent := !b.plannedAt.IsZero() && now.Sub(b.plannedAt) < 2*b.planInterval(); isRecent {
 		return b.lastPlan
 	}
 	return b.planLocked(view, settings, now)
@@ -124,26 +124,31 @@ func (t *term) startMoves(view placement.View, now time.Time) {
 	}
 }
 
-// nextMoves returns those of the planned moves that may begin now, at most one for each node. Other work, which is a
-// repair or a drain, comes first, except for moves off a nearly full disk.
+// nextMoves returns those of the planned moves that may begin now, at most one for each node. hasOtherWork says that a
+// repair or a drain is making copies.
 func (t *term) nextMoves(view placement.View, planned []cluster.ViewMove, hasOtherWork bool) (next []cluster.ViewMove) {
 	running, busy := movesUnderWay(view)
 	for _, m := range planned {
 		if running+len(next) >= maxConcurrentMoves {
 			break
 		}
-		if findVolume(view, m.Volume) != nil && !busy[m.From] && !busy[m.To] && t.mayMove(m, hasOtherWork) {
+		exists, nodesAreFree := findVolume(view, m.Volume) != nil, !busy[m.From] && !busy[m.To]
+		if exists && nodesAreFree && t.mayMove(m, hasOtherWork) {
 			next = append(next, m)
 		}
-		busy[m.From], busy[m.To] = true, true // also if m has to wait: later moves of these nodes rely on m
+		// The nodes count as busy even if m has to wait, because their later moves were planned on its result.
+		busy[m.From], busy[m.To] = true, true
 	}
 	return next
 }
 
 // mayMove reports whether m may begin now. A move off a nearly full disk always may. Others wait while a
 // repair or a drain is making copies, or balancing is paused.
-func (t *term) mayMove(m cluster.ViewMove, copying bool) bool {
-	return m.Relief || !copying && t.moves.whyPaused() == ""
+func (t *term) mayMove(m cluster.ViewMove, hasOtherWork bool) bool {
+	if m.Relief {
+		return true
+	}
+	return !hasOtherWork && t.moves.whyPaused() == ""
 }
 
 // movesUnderWay counts the volumes that are moving, and returns the nodes that take part.

@@ -58,9 +58,8 @@ func (p *cadence) begin(now time.Time) {
 // requestSurvey notes that work waits for the next survey. It does not wake the round loop.
 func (p *cadence) requestSurvey() { p.requested.Store(true) }
 
-// noteNodes holds back the next survey, the round that looks at all volumes, if a node has gone down: the failover
-// would have to wait for it. It delays each survey only once, or a node that comes and goes would prevent them
-// all.
+// noteNodes delays the next survey if a node has gone down, so that the failover need not wait for a pass over all
+// volumes. Each survey is delayed only once. Otherwise a node that comes and goes would prevent all surveys.
 func (p *cadence) noteNodes(nodes []placement.Node, volumes int, now time.Time) {
 	down := 0
 	for i := range nodes {
@@ -69,7 +68,8 @@ func (p *cadence) noteNodes(nodes []placement.Node, volumes int, now time.Time) 
 		}
 	}
 	if down > p.nodesDown && !p.hasDelayedSurvey(volumes) {
-		p.heldUntil = now.Add(time.Duration(volumes) * failoverPerVolume)
+		timeForFailover := time.Duration(volumes) * failoverPerVolume
+		p.heldUntil = now.Add(timeForFailover)
 	}
 	p.nodesDown = down
 }
@@ -84,7 +84,9 @@ func (p *cadence) beginRound(volumes int, now time.Time) (survey bool) {
 	if now.Before(p.nextSurvey(volumes)) || now.Before(p.heldUntil) {
 		return false
 	}
-	p.scheduledAt = now // the schedule moves on even if the survey is skipped
+	// The schedule moves on even if the survey is skipped. An overdue survey would begin with the first sign of a
+	// failure, and delay the failover.
+	p.scheduledAt = now
 	p.wasRequested = p.requested.Swap(false)
 	if !p.wasRequested && p.maySkipSurvey(volumes, now) {
 		return false
@@ -93,12 +95,11 @@ func (p *cadence) beginRound(volumes int, now time.Time) (survey bool) {
 	return true
 }
 
-// maySkipSurvey reports whether a survey that is due can be left out, because nothing has changed since a
-// recent one. The caller still moves the schedule on. Otherwise the survey would be overdue, begin with the
-// first sign of a failure, and delay the failover.
+// maySkipSurvey reports whether a survey that is due can be left out, because nothing has changed since a recent one.
 func (p *cadence) maySkipSurvey(volumes int, now time.Time) bool {
-	hasSeenAll := p.isQuiet() && p.changedAt.Before(p.surveyedAt)
-	return hasSeenAll && now.Sub(p.surveyedAt) < longestSurveyPause(volumes)
+	nothingHasChanged := p.isQuiet() && p.changedAt.Before(p.surveyedAt)
+	lastIsRecent := now.Sub(p.surveyedAt) < longestSurveyPause(volumes)
+	return nothingHasChanged && lastIsRecent
 }
 
 // longestSurveyPause returns for how long surveys may be skipped while nothing changes.
@@ -115,8 +116,10 @@ func (p *cadence) nextSurvey(volumes int) time.Time {
 	switch pause := time.Duration(volumes) * surveyPausePerVolume; {
 	case p.requested.Load():
 		return p.scheduledAt.Add(max(roundInterval, pause/surveyFactor))
-	case p.isQuiet(): // rounded to a whole second, so that it shares its wakeup with other periodic work
-		return pace.NextTick(p.scheduledAt.Add(max(quietSurveyInterval, pause)-time.Second), time.Second)
+	case p.isQuiet():
+		// The survey begins at due, rounded down to a second, to share its wakeup with other periodic work.
+		due := p.scheduledAt.Add(max(quietSurveyInterval, pause))
+		return pace.NextTick(due.Add(-time.Second), time.Second)
 	default:
 		return p.scheduledAt.Add(max(roundInterval, pause))
 	}

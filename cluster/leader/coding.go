@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -61,27 +60,25 @@ func (t *term) automaticCoding(now time.Time) placement.CodeSettings {
 	return code
 }
 
-// startConversions proposes the steps that begin to put volumes into shards, or to take them
-// out, at most once per conversionInterval unless the disks are pressed. It also updates what operators see of
-// conversions. placement.Reconcile does the rest.
+// startConversions proposes the steps that begin to put volumes into shards, or to take them out. It also updates what
+// operators see of conversions. It does so at most once per conversionInterval, unless uploads wait for the room that
+// shards free. Later rounds finish the conversions.
 func (t *term) startConversions(view placement.View, now time.Time) {
 	c := &t.conversions
 	if isAwaited := t.roomMaker.current().Codes; now.Before(c.nextCheckAt) && !isAwaited {
-		if t.cadence.wasRequested { // this survey may have been requested for the check, so the request is renewed
+		if t.cadence.wasRequested { // the request may have been for this check, so it is passed on to the next survey
 			t.cadence.requestSurvey()
 		}
 		return
 	}
-	began := time.Now()
-	// Checks take at most a twentieth of the time.
-	defer func() { c.nextCheckAt = now.Add(max(conversionInterval, 20*time.Since(began))) }()
+	defer c.scheduleNextCheck(now, time.Now())
 	settings := t.automaticCoding(now)
-	found := placement.PlanConversions(view, t.opt.Placement, settings)
-	c.updateSummary(view, settings, found, now)
+	plan := placement.PlanConversions(view, t.opt.Placement, settings)
+	c.updateSummary(view, settings, plan, now)
 	c.updateStalls(placement.Conversions(view, t.opt.Placement, settings), now)
 	var steps []placement.Step
-	for _, s := range found.Steps {
-		if t.opt.Log.Allows(commandVersion([]placement.Step{s})) != nil {
+	for _, s := range plan.Steps {
+		if needsUpgrade(t.opt.Log, s) {
 			continue // the status names the masters that must be upgraded first
 		}
 		steps = append(steps, s)
@@ -91,6 +88,12 @@ func (t *term) startConversions(view placement.View, now time.Time) {
 		t.proposeSteps(steps)
 		t.cadence.requestSurvey()
 	}
+}
+
+// scheduleNextCheck ends a check for conversions. It spaces the checks so that they take at most a twentieth of the
+// time.
+func (c *conversionState) scheduleNextCheck(roundBegan, checkBegan time.Time) {
+	c.nextCheckAt = roundBegan.Add(max(conversionInterval, 20*time.Since(checkBegan)))
 }
 
 func (c *conversionState) isBusy() bool {
@@ -127,26 +130,40 @@ func (c *conversionState) noteOutcomes(steps []placement.Step, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range steps {
-		switch a, ok := c.backoffs[s.Volume]; {
-		case !ok || s.Change == nil || s.Change.Next.Coding == nil:
-		case s.Change.Next.Coding.Stage == volume.CodingDone:
-			// a success; updateSummary misses it if the volume leaves its shards at once
+		attempt, wasTried := c.backoffs[s.Volume]
+		setsCoding := s.Change != nil && s.Change.Next.Coding != nil
+		if !wasTried || !setsCoding {
+			continue
+		}
+		switch s.Change.Next.Coding.Stage {
+		case volume.CodingDone: // updateSummary would miss this success if the volume left its shards at once
 			delete(c.backoffs, s.Volume)
-		case s.Change.Next.Coding.Stage == volume.CodingPlain: // the volume goes back to copies
-			a.FailedAt, a.why = now, s.Reason
-			c.backoffs[s.Volume] = a
+		case volume.CodingPlain: // the volume goes back to copies
+			attempt.FailedAt, attempt.why = now, s.Reason
+			c.backoffs[s.Volume] = attempt
 		}
 	}
 }
 
-// updateSummary counts the volumes kept as copies, kept in shards, and being converted. It also
-// forgets the backoffs of conversions that have succeeded or are long past.
+// updateSummary renews what the status shows of conversions, from a survey's view and its plan.
 func (c *conversionState) updateSummary(
-	view placement.View, settings placement.CodeSettings, found placement.ConversionPlan, now time.Time,
+	view placement.View, settings placement.CodeSettings, plan placement.ConversionPlan, now time.Time,
 ) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	summary := cluster.ViewCoding{Short: found.Short, Why: found.WhyShort, Schemes: map[string]int{}}
+	c.summary = countForms(view)
+	c.summary.Short, c.summary.Why = plan.Short, plan.WhyShort
+	c.forgetFailuresLocked(view, settings, now)
+	c.stuck = cluster.ViewProblem{}
+	if plan.Stuck > 0 {
+		c.stuck = warnProblem(shardsStuck, "volumes with shards that have no place (%d): %s", plan.Stuck, plan.WhyStuck)
+		c.stuck = withFirstStep(c.stuck, "add a volume server, or bring one back, or make room on one")
+	}
+}
+
+// countForms counts the volumes that are kept as copies, kept in shards, and being converted.
+func countForms(view placement.View) cluster.ViewCoding {
+	summary := cluster.ViewCoding{Schemes: map[string]int{}}
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
 		shown := viewVolume(view.Volumes[i])
@@ -156,10 +173,6 @@ func (c *conversionState) updateSummary(
 			if e.Form == volume.FormShards {
 				summary.Waiting++
 			}
-			if a := c.backoffs[e.Volume]; a.why != "" && isFailureOutdated(&view.Volumes[i], settings) {
-				a.why = ""
-				c.backoffs[e.Volume] = a
-			}
 		case e.Coding.Stage == volume.CodingBegun: // on its way into shards
 			summary.Into = append(summary.Into, e.Volume)
 			summary.Plain.Add(shown)
@@ -167,18 +180,33 @@ func (c *conversionState) updateSummary(
 			summary.Out = append(summary.Out, e.Volume)
 			summary.Coded.Add(shown)
 		default:
-			delete(c.backoffs, e.Volume)
 			summary.Coded.Add(shown)
 			summary.Schemes[fmt.Sprintf("%d+%d", e.Coding.Data, e.Coding.Parity)]++
 		}
 	}
-	isObsolete := func(id volume.ID, a backoff) bool { return findVolume(view, id) == nil || a.expired(now) }
-	maps.DeleteFunc(c.backoffs, isObsolete)
-	c.summary, c.stuck = summary, cluster.ViewProblem{}
-	if found.Stuck > 0 {
-		c.stuck = warnProblem(shardsStuck, "volumes with shards that have no place (%d): %s", found.Stuck, found.WhyStuck)
-		c.stuck = withFirstStep(c.stuck, "add a volume server, or bring one back, or make room on one")
+	return summary
+}
+
+// forgetFailuresLocked drops the backoffs that are long past, and those of volumes that are gone or in shards. A
+// failure that is no longer worth a report keeps its backoff, but loses its reason.
+func (c *conversionState) forgetFailuresLocked(view placement.View, settings placement.CodeSettings, now time.Time) {
+	for id, attempt := range c.backoffs {
+		vol := findVolume(view, id)
+		if vol == nil || attempt.expired(now) || isSettledInShards(vol.Entry) {
+			delete(c.backoffs, id)
+			continue
+		}
+		failedAndKeptAsCopies := attempt.why != "" && vol.Entry.Coding == nil
+		if failedAndKeptAsCopies && isFailureOutdated(vol, settings) {
+			attempt.why = ""
+			c.backoffs[id] = attempt
+		}
 	}
+}
+
+// isSettledInShards reports whether a volume is in shards, and neither on its way into them nor out of them.
+func isSettledInShards(e *volume.Entry) bool {
+	return e.Coding != nil && e.Coding.Stage != volume.CodingBegun && e.Coding.Stage != volume.CodingPlain
 }
 
 // isFailureOutdated reports whether a failure to put vol into shards is no longer worth a report: an operator has
@@ -224,16 +252,17 @@ func (c *conversionState) status() (v cluster.ViewCoding, problems []cluster.Vie
 func (t *term) whyNotConverted(view placement.View, id volume.ID) string {
 	why, wanted := placement.WhyNotConverted(view, t.opt.Placement, t.codeSettings(), id)
 	t.conversions.mu.Lock()
-	a, tried := t.conversions.backoffs[id]
+	last, tried := t.conversions.backoffs[id]
 	t.conversions.mu.Unlock()
-	left := time.Until(a.RetryAt()).Round(time.Second)
+	hasFailed := tried && last.why != ""
+	untilRetry := time.Until(last.RetryAt()).Round(time.Second)
 	switch {
 	case !wanted:
 		return ""
 	case why != "":
 		return "it is not in shards: " + why
-	case tried && left > 0 && a.why != "":
-		return fmt.Sprintf("it is not in shards: %s; the next attempt is in %v", a.why, left)
+	case hasFailed && untilRetry > 0:
+		return fmt.Sprintf("it is not in shards: %s; the next attempt is in %v", last.why, untilRetry)
 	}
 	return "it will be converted to or from shards when other volumes are done"
 }
@@ -317,9 +346,11 @@ func volumesToMark(cat *catalog.Catalog, op cluster.Code, adopted []cluster.Expl
 		return nil, fmt.Errorf("%w: name a volume or a collection", volume.ErrBadRequest)
 	}
 	if op.DryRun { // a dry run has adopted nothing, so those volumes are not in the catalog
-		ids = slices.DeleteFunc(ids, func(id volume.ID) bool {
-			return slices.ContainsFunc(adopted, func(x cluster.Explanation) bool { return x.Entry.Volume == id })
-		})
+		toBeAdopted := map[volume.ID]bool{}
+		for _, x := range adopted {
+			toBeAdopted[x.Entry.Volume] = true
+		}
+		ids = slices.DeleteFunc(ids, func(id volume.ID) bool { return toBeAdopted[id] })
 	}
 	return ids, nil
 }

@@ -37,36 +37,44 @@ type trackedConversion struct {
 	lastError    string          // the last that was seen since then
 }
 
-// update replaces the tracked conversions by those found. One has made progress if it shows a progress mark that
-// it has not shown before. One without an error also counts as advancing while another conversion on one of its
-// nodes does.
+// update replaces the tracked conversions by those found, and notes which of them have made progress.
 func (cs *conversionMonitor) update(now time.Time, found []placement.Conversion) {
 	was := map[volume.ID]*trackedConversion{}
 	for _, c := range cs.list {
 		was[c.Volume] = c
 	}
 	cs.list = nil
-	busy := map[volume.NodeID]bool{}
-	for _, f := range found {
-		c := was[f.Volume]
-		if c == nil || c.Requested != f.Requested { // a conversion that begins after it was only requested starts afresh
+	busy := map[volume.NodeID]bool{} // the nodes on which some conversion has advanced
+	for _, latest := range found {
+		c := was[latest.Volume]
+		if c == nil || c.Requested != latest.Requested { // the time for which it was only requested does not count
 			c = &trackedConversion{seenMarks: map[string]bool{}, progressedAt: now}
 		}
-		c.Conversion = f
-		if advanced := c.noteMarks(f.ProgressMarks); advanced {
-			c.progressedAt, c.lastError = now, ""
-			for _, n := range f.Nodes {
+		if advanced := c.update(latest, now); advanced {
+			for _, n := range latest.Nodes {
 				busy[n] = true
 			}
 		}
-		c.lastError = cmp.Or(f.Error, c.lastError)
 		cs.list = append(cs.list, c)
 	}
+	isBusy := func(n volume.NodeID) bool { return busy[n] }
 	for _, c := range cs.list {
-		if c.lastError == "" && slices.ContainsFunc(c.Nodes, func(n volume.NodeID) bool { return busy[n] }) {
-			c.progressedAt = now // it may be waiting for its turn
+		if mayAwaitItsTurn := c.lastError == "" && slices.ContainsFunc(c.Nodes, isBusy); mayAwaitItsTurn {
+			c.progressedAt = now
 		}
 	}
+}
+
+// update records the latest state of a conversion. It has advanced if it shows a progress mark that it has not shown
+// before. An error is kept until the next advance.
+func (c *trackedConversion) update(latest placement.Conversion, now time.Time) (advanced bool) {
+	c.Conversion = latest
+	advanced = c.noteMarks(latest.ProgressMarks)
+	if advanced {
+		c.progressedAt, c.lastError = now, ""
+	}
+	c.lastError = cmp.Or(latest.Error, c.lastError)
+	return advanced
 }
 
 // noteMarks remembers the marks, and reports whether one of them is new.

@@ -84,24 +84,31 @@ func (c *compaction) endedAt() time.Time {
 	return c.retryAt.Add(-compactionCooldown)
 }
 
-// inCooldown reports whether it is too soon to compact vol again. The pause shrinks to a minute in two
-// cases. After a success, that is when its disk is full. After a failure, it is when the volume has much
-// more garbage by now: most failures come from too little space for the new files, which are then smaller.
+// inCooldown reports whether it is too soon to compact vol again.
 func (c *compaction) inCooldown(vol *placement.Volume, now time.Time) bool {
-	shortened := vol.Entry.State == volume.StateNoRoom // its disk is full
-	if c.hasFailed() {
-		shortened = vol.GarbageShare() >= c.garbage+garbageGrowthToRetry
-	}
-	if shortened {
+	if c.mayRetryEarly(vol) {
 		return now.Before(c.endedAt().Add(minCompactionBackoff))
 	}
 	return now.Before(c.retryAt)
 }
 
+// mayRetryEarly reports whether the pause before the next compaction of vol shrinks to minCompactionBackoff.
+func (c *compaction) mayRetryEarly(vol *placement.Volume) bool {
+	if c.hasFailed() {
+		// Most failures come from too little space for the new files. With much more garbage, those are smaller.
+		return vol.GarbageShare() >= c.garbage+garbageGrowthToRetry
+	}
+	return vol.Entry.State == volume.StateNoRoom // its disk is full
+}
+
 // mayMakeRoom reports whether the volume may be compacted now for a disk that is short of space. Only a
 // failure delays that, and only for a fraction of the usual backoff. c may be nil.
 func (c *compaction) mayMakeRoom(now time.Time) bool {
-	return !c.hasFailed() || !now.Before(c.endedAt().Add(c.backoff/backoffDivisorForRoom))
+	if !c.hasFailed() {
+		return true
+	}
+	shortPause := c.backoff / backoffDivisorForRoom
+	return now.Sub(c.endedAt()) >= shortPause
 }
 
 // compactionLoad counts the compactions under way during one survey, with those that it orders.
@@ -134,9 +141,10 @@ type manualCompaction struct {
 	err       error // valid once done is closed
 }
 
-// Compact compacts volumes, and returns when each has been compacted or tried without
-// success. If another such call is being served, it returns at once, and fails only for the collection of S3. The error
-// is volume.ErrNoSpace if the new files of a volume did not fit.
+// Compact compacts volumes, and returns when each has been compacted or tried without success. The error is
+// volume.ErrNoSpace if the new files of a volume did not fit.
+//
+// While another call is being served, Compact does nothing and returns nil. For the collection of S3 it fails instead.
 func (l *Leader) Compact(ctx context.Context, what cluster.Compact) error {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
@@ -233,26 +241,31 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 	if c.manual != nil {
 		c.manual.lacksRoom = c.errDidNotFitLocked(view, c.manual.tried) != nil
 	}
-	steps, untriedRewrites := t.orderRewritesLocked(view, code, now, load)
+	primaryChanges, untriedRewrites := t.orderRewritesLocked(view, code, now, load)
 	if c.manual != nil {
 		untried := c.orderManualLocked(view, now, load)
-		if untried+untriedRewrites == 0 { // the operator gets an answer once these have ended
+		if allWereTried := untried+untriedRewrites == 0; allWereTried {
 			c.finishManualLocked(view, now)
 		}
 	}
-	threshold := t.opt.GarbageThreshold
-	shortages := placement.Shortages(view, t.opt.Placement, threshold)
+	shortages := placement.Shortages(view, t.opt.Placement, t.opt.GarbageThreshold)
 	t.room.noteSurvey(t.isRoomComing(shortages), now) // uploads wait instead of failing while room is coming
 	c.unhurried.Store(!c.isAwaitedLocked(view, shortages))
-	if !t.compactsByItself() {
-		return steps
+	if t.compactsByItself() {
+		c.orderForRoomLocked(view, shortages, now, load)
+		c.orderForGarbageLocked(view, t.space.garbageRule(), now, load)
 	}
+	return primaryChanges
+}
+
+// orderForRoomLocked orders the compactions that free room on the disks which are short of it.
+func (c *compactions) orderForRoomLocked(
+	view placement.View, shortages []placement.Shortage, now time.Time, load *compactionLoad,
+) {
 	for _, vol := range placement.CompactableForRoom(view, shortages) {
 		skipCooldown := c.runs[vol.Entry.Volume].mayMakeRoom(now)
 		c.tryOrder(vol, vol.Entry.InSync, now, skipCooldown, load)
 	}
-	c.orderForGarbageLocked(view, t.space.garbageRule(), now, load)
-	return steps
 }
 
 // checkRunsLocked brings the records of all compactions up to date, and adds those under way to load.
@@ -266,8 +279,8 @@ func (c *compactions) checkRunsLocked(view placement.View, now time.Time, load *
 	}
 }
 
-// isAwaitedLocked reports whether a full disk, or the repair of a volume, waits for a compaction. No compaction
-// then rests for readers, because any of them may occupy a node that the awaited one needs.
+// isAwaitedLocked reports whether a full disk, or the repair of a volume, waits for a compaction. If so, all
+// compactions must hurry, because any of them may occupy a node that the awaited one needs.
 func (c *compactions) isAwaitedLocked(view placement.View, shortages []placement.Shortage) bool {
 	isFullOfGarbage := func(s placement.Shortage) bool { return s.Disk.Full && len(s.Garbage) > 0 }
 	hasDeadDamage := func(vol placement.Volume) bool { return vol.HasDeadDamage() }
@@ -276,15 +289,17 @@ func (c *compactions) isAwaitedLocked(view placement.View, shortages []placement
 		slices.ContainsFunc(view.Volumes, hasDeadDamage)
 }
 
-// orderForGarbageLocked orders the compactions of volumes that are due by the rule, or have a
-// third of its threshold on a full disk. It also orders those of volumes with a damaged record that no file needs. That
-// is urgent, because no copy of an older build can join until the record is gone.
+// orderForGarbageLocked orders the compaction of each volume that has enough garbage, lies on a full disk, or has a
+// damaged record that no file needs.
 func (c *compactions) orderForGarbageLocked(
 	view placement.View, rule placement.GarbageRule, now time.Time, load *compactionLoad,
 ) {
-	for _, vol := range placement.Compactable(view, rule.Threshold/3) {
+	thresholdOnFullDisk := rule.Threshold / 3
+	for _, vol := range placement.Compactable(view, thresholdOnFullDisk) {
 		hasGarbage := rule.IsDue(&vol) && !placement.AwaitsGoodBytes(view, &vol)
-		if vol.HasDeadDamage() || vol.Entry.State == volume.StateNoRoom || hasGarbage {
+		isOnFullDisk := vol.Entry.State == volume.StateNoRoom
+		if hasGarbage || isOnFullDisk || vol.HasDeadDamage() {
+			// No copy on an older release can join until the damaged record is gone.
 			urgent := vol.HasDeadDamage() && !c.runs[vol.Entry.Volume].hasFailed()
 			c.tryOrder(vol, vol.Entry.InSync, now, urgent, load)
 		}
@@ -363,9 +378,7 @@ func (c *compactions) anyRunning(ids map[volume.ID]bool) bool {
 }
 
 // checkLocked brings run, the record of a volume's compaction, up to date with the entry and the primary's report.
-// The compaction has succeeded, which starts a cooldown; or it has ended earlier; or it runs or may yet begin; or
-// else it has stopped unfinished. The result says that the record can be forgotten: the volume is gone (vol is nil),
-// or the pause after the last attempt is over.
+// forget says that the record is no longer needed: the volume is gone (vol is nil), or its pause is over.
 func (c *compactions) checkLocked(run *compaction, vol *placement.Volume, now time.Time) (forget bool) {
 	if vol == nil {
 		return true
@@ -377,28 +390,42 @@ func (c *compactions) checkLocked(run *compaction, vol *placement.Volume, now ti
 		}
 	}
 	e := vol.Entry
-	// The epoch is compared because the last report of a primary that is gone says "compacting" for ever.
-	switch sameEpoch := e.Epoch == run.order.Epoch; {
-	case e.Compacted > run.order.Epoch: // the entry shows a compaction since the order
-		if run.isUnderWay() {
-			c.log.Info("volume compacted",
-				"volume", e.Volume, "epoch", e.Epoch, "generation", e.Generation, "before", run.sizeBefore)
-		}
-		run.order.Epoch = e.Compacted // so that this success is noted only once
-		run.orderedAt = time.Time{}   // no longer under way
-		run.retryAt, run.backoff = now.Add(compactionCooldown), 0
+	hasSucceeded := e.Compacted > run.order.Epoch
+	// The last report of a primary that is gone says "compacting" for ever, so a report counts only in the same epoch.
+	sameEpoch := e.Epoch == run.order.Epoch
+	mayYetBegin := !run.begun && now.Sub(run.orderedAt) < orderTimeout
+	switch {
+	case hasSucceeded:
+		c.noteSuccessLocked(run, e, now)
 	case !run.isUnderWay():
-		if run.hasFailed() { // the record outlasts the pause, so that the backoff grows if it fails again
-			return now.Sub(run.retryAt) > maxCompactionBackoff
-		}
-		return now.After(run.retryAt)
+		return run.isObsolete(now)
 	case sameEpoch && report.Compacting:
 		run.begun = true
-	case sameEpoch && !run.begun && now.Sub(run.orderedAt) < orderTimeout: // the primary may yet begin
+	case sameEpoch && mayYetBegin:
 	default:
 		c.noteUnfinishedLocked(run, e, &report, now)
 	}
 	return false
+}
+
+// isObsolete reports whether the record of a compaction that has ended can be forgotten. After a failure it outlasts
+// the pause, so that the backoff grows if the next attempt fails too.
+func (c *compaction) isObsolete(now time.Time) bool {
+	if c.hasFailed() {
+		return now.Sub(c.retryAt) > maxCompactionBackoff
+	}
+	return now.After(c.retryAt)
+}
+
+// noteSuccessLocked ends a compaction that the entry e shows as done, and starts the volume's cooldown.
+func (c *compactions) noteSuccessLocked(run *compaction, e *volume.Entry, now time.Time) {
+	if run.isUnderWay() {
+		c.log.Info("volume compacted",
+			"volume", e.Volume, "epoch", e.Epoch, "generation", e.Generation, "before", run.sizeBefore)
+	}
+	run.order.Epoch = e.Compacted // so that this success is noted only once
+	run.orderedAt = time.Time{}   // no longer under way
+	run.retryAt, run.backoff = now.Add(compactionCooldown), 0
 }
 
 // noteUnfinishedLocked ends a compaction that has not succeeded, and sets when it may be ordered again. It has
@@ -409,7 +436,7 @@ func (c *compactions) noteUnfinishedLocked(run *compaction, e *volume.Entry, rep
 	ignored := !run.begun && e.Version == run.version // no change of the entry excuses it
 	failed := gaveReason || ignored
 	run.orderedAt = time.Time{}
-	if !failed && !run.begun { // no work was wasted, so it may be ordered again at once
+	if wasInterruptedEarly := !failed && !run.begun; wasInterruptedEarly { // it may be ordered again at once
 		if c.manual != nil {
 			delete(c.manual.tried, e.Volume)
 		}
@@ -470,7 +497,8 @@ func (c *compactions) ordersFor(
 	for _, id := range slices.Sorted(maps.Keys(c.runs)) {
 		run := c.runs[id]
 		pending := now.Sub(run.orderedAt) < orderTimeout && !run.begun
-		if run.primary == node && pending && now.Sub(sentAt[id]) >= orderRetryInterval {
+		wasJustSent := now.Sub(sentAt[id]) < orderRetryInterval
+		if run.primary == node && pending && !wasJustSent {
 			out = append(out, run.order)
 			sentAt[id] = now
 		}

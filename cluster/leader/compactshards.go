@@ -39,24 +39,29 @@ func (t *term) orderRewritesLocked(
 	rewrites := t.possibleRewritesLocked(view, code)
 	c.noteDamageLocked(rewrites, now)
 	for _, r := range rewrites {
+		id := r.Volume.Entry.Volume
 		isRequested := c.manual.stillWants(r)
 		if isRequested {
 			untried++
 		}
-		isWanted := isRequested || c.isRewriteDueLocked(r, now)
-		lacksRoomYet := r.AwaitsShards || r.RunsAlone && load.running > 0
-		if !isWanted || c.runs[r.Volume.Entry.Volume].isUnderWay() || lacksRoomYet {
-			continue
-		}
-		if r.PrimaryStep != nil { // the primary must be one of the copies that get the new files
+		switch isWanted := isRequested || c.isRewriteDueLocked(r, now); {
+		case !isWanted || c.runs[id].isUnderWay():
+		case load.keepsRoomFrom(r):
+		case r.PrimaryStep != nil: // the primary must be one of the copies that get the new files
 			steps = append(steps, *r.PrimaryStep)
-			continue
-		}
-		if ordered := c.tryOrderRewrite(r, now, load); ordered && isRequested {
-			c.manual.tried[r.Volume.Entry.Volume] = true
+		default:
+			if ordered := c.tryOrderRewrite(r, now, load); ordered && isRequested {
+				c.manual.tried[id] = true
+			}
 		}
 	}
 	return steps, untried
+}
+
+// keepsRoomFrom reports whether the rewrite r must wait for room that other work takes: for shards that are being made,
+// or for the compactions under way if it has to run alone.
+func (l *compactionLoad) keepsRoomFrom(r placement.Rewrite) bool {
+	return r.AwaitsShards || r.RunsAlone && l.running > 0
 }
 
 // possibleRewritesLocked lists the rewrites that could begin now.
@@ -83,12 +88,13 @@ func (c *compactions) noteDamageLocked(rewrites []placement.Rewrite, now time.Ti
 	c.damagedSince = damagedSince
 }
 
-// isRewriteDueLocked reports whether r is to begin without a request.
+// isRewriteDueLocked reports whether the rewrite r is to begin without an operator's request.
 func (c *compactions) isRewriteDueLocked(r placement.Rewrite, now time.Time) bool {
 	id := r.Volume.Entry.Volume
 	isLongDamaged := r.Damaged && now.Sub(c.damagedSince[id]) >= rewriteDamagedAfter
-	makesSpace := r.NeedsSpace && !r.MayNotFit // attempts in vain would keep the volumes that fit from their turn
-	return (isLongDamaged || makesSpace || r.HasGarbage) && !c.runs[id].rewriteInBackoff(r, now)
+	makesSpace := r.NeedsSpace && !r.MayNotFit // one that may not fit would only delay those that do
+	hasReason := isLongDamaged || makesSpace || r.HasGarbage
+	return hasReason && !c.runs[id].rewriteInBackoff(r, now)
 }
 
 // tryOrderRewrite orders r, unless the load forbids it.
@@ -102,8 +108,8 @@ func (c *compactions) tryOrderRewrite(r placement.Rewrite, now time.Time, load *
 	return true
 }
 
-// rewriteInBackoff reports whether it is too soon to repeat a rewrite that has failed. It is not if
-// there was too little space then, and there is enough now. c may be nil.
+// rewriteInBackoff reports whether it is too soon to repeat a rewrite that has failed. A rewrite that lacked space may
+// be repeated as soon as it fits. c may be nil.
 func (c *compaction) rewriteInBackoff(r placement.Rewrite, now time.Time) bool {
 	if !c.hasFailed() {
 		return false
@@ -134,8 +140,10 @@ func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster
 		}
 	}
 	for _, vol := range view.Volumes {
-		if r := primaryReport(vol); r != nil && r.Lost > 0 && !adv.isLeftToMetadata(vol.Entry) {
-			out = append(out, withDownServers(adv.view, returnEndsLoss, adv.lostFilesProblem(r, vol.Entry))...)
+		report := primaryReport(vol)
+		hasLostFiles := report != nil && report.Lost > 0
+		if hasLostFiles && !adv.isLeftToMetadata(vol.Entry) {
+			out = append(out, withDownServers(adv.view, returnEndsLoss, adv.lostFilesProblem(report, vol.Entry))...)
 		}
 	}
 	return out
@@ -156,7 +164,9 @@ func primaryReport(vol placement.Volume) *volume.CopyReport {
 func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) cluster.ViewProblem {
 	p := errorProblem(shardsDamaged, "volume %d: its shards are damaged, and too few others are left to repair them; "+
 		"its readable files are to be written into ordinary copies", r.Volume.Entry.Volume)
-	switch lead := primaryReport(r.Volume); {
+	primary := primaryReport(r.Volume)
+	lastAttemptFailed := primary != nil && !primary.Compacting && primary.Compaction != ""
+	switch {
 	case refused != nil:
 		p.What += fmt.Sprintf(", which %v", refused)
 		return withFirstStep(p, "upgrade all masters")
@@ -166,8 +176,8 @@ func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) clust
 	case r.Waits != "":
 		p.What += ", but " + r.Waits
 		return withFirstStep(p, "start the nodes of the volume that are down, and make it writable if it is read-only")
-	case lead != nil && !lead.Compacting && lead.Compaction != "": // the primary reports why its last attempt failed
-		p.What += "; the last attempt was " + lead.Compaction
+	case lastAttemptFailed:
+		p.What += "; the last attempt was " + primary.Compaction
 		return withFirstStep(p, "remove the cause of that failure; the leader tries again by itself")
 	}
 	return withFirstStep(p, "wait until that is done")

@@ -56,21 +56,29 @@ func (t *term) surveyRoom(view placement.View, now time.Time) {
 	}
 }
 
-// update records the work that a survey has found, and derives from it the rate of uploads; see stepsAhead.
+// update records the work that a survey has found, and derives from it the rate of uploads. They are not limited unless
+// room is being freed.
 func (r *roomMaker) update(work placement.RoomWork, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.work = work
 	r.rewrites.update(work, now)
 	step := r.timeStepsLocked(now)
-	allowed, within := work.UploadRoom, stepsAhead*step
-	if r.rewrites.gain > 0 { // from one rewrite to the next, uploads may take only what one gains
-		allowed, within = min(allowed, r.rewrites.gain), max(within, r.rewrites.interval)
-	}
 	r.rate = 0
 	if work.IsComing() {
-		r.rate = max(int64(float64(allowed)/within.Seconds()), 1) // 0 would mean no limit
+		r.rate = uploadRate(work.UploadRoom, step, r.rewrites)
 	}
+}
+
+// uploadRate returns the bytes per second at which uploads would fill room in the time of stepsAhead steps. During a
+// series of rewrites they may also take no more, from one rewrite to the next, than one rewrite gains.
+func uploadRate(room int64, step time.Duration, rewrites rewriteSeries) int64 {
+	bytes, period := room, stepsAhead*step
+	if rewrites.gain > 0 {
+		bytes, period = min(bytes, rewrites.gain), max(period, rewrites.interval)
+	}
+	perSecond := int64(float64(bytes) / period.Seconds())
+	return max(perSecond, 1) // 0 would mean no limit
 }
 
 // rewriteSeries describes the rewrites that follow one another in a tight store. Each frees room only with the shards
@@ -89,19 +97,19 @@ func (s *rewriteSeries) update(work placement.RoomWork, now time.Time) {
 		*s = rewriteSeries{}
 		return
 	}
-	begins := work.RewriteGain > 0 && !s.isRunning
+	wasRunning := s.isRunning
 	s.isRunning = work.RewriteGain > 0
-	if !begins {
+	if hasJustBegun := s.isRunning && !wasRunning; !hasJustBegun {
 		return
 	}
-	if s.gain > 0 {
+	if hasPredecessor := s.gain > 0; hasPredecessor {
 		s.interval = now.Sub(s.beganAt)
 	}
 	s.gain, s.beganAt = work.RewriteGain, now
 }
 
-// timeStepsLocked notes which steps have begun and ended, and returns how long one is expected to take. That is as long
-// as the last one, or longer if one that runs has taken longer already.
+// timeStepsLocked notes which steps have begun and ended since the last survey. A step is a conversion or a compaction.
+// It returns how long a step is expected to take: as long as the last one, or as the oldest running one has taken.
 func (r *roomMaker) timeStepsLocked(now time.Time) time.Duration {
 	running, longest := map[volume.ID]time.Time{}, time.Duration(0)
 	for _, id := range r.work.Running {
@@ -136,19 +144,21 @@ func (r *roomMaker) hasLatelyRun(now time.Time) bool {
 	return now.Sub(r.ranAt) < forecastLag
 }
 
-// holdsBackGrowth reports whether an upload that finds no open volume is to wait for one that lacks only room, instead
-// of getting a new one, which would stay for good. It waits only during rewrites, which fill disks in turn, and for
-// forecastLag at most.
+// holdsBackGrowth reports whether an upload that finds no open volume must wait, instead of getting a new volume.
+// Rewrites fill the disks in turn, so a volume that lacks only room will soon open again, while a new volume would stay
+// for good. It starts the wait if none is running, and a wait lasts forecastLag at most.
 func (r *roomMaker) holdsBackGrowth(view placement.View, spec volume.Spec, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.rewrites.gain == 0 || placement.CountWithoutRoom(view, spec) == 0 {
+	mayOpenAgain := r.rewrites.gain != 0 && placement.CountWithoutRoom(view, spec) > 0
+	if !mayOpenAgain {
 		return false
 	}
-	if now.Sub(r.heldBackAt) > 2*forecastLag { // a new wait begins only after an equally long time without one
+	const wait, pauseAfterWait = forecastLag, forecastLag
+	if now.Sub(r.heldBackAt) > wait+pauseAfterWait {
 		r.heldBackAt = now
 	}
-	return now.Sub(r.heldBackAt) < forecastLag
+	return now.Sub(r.heldBackAt) < wait
 }
 
 // isUrgent reports whether uploads need the room that conversions and compactions free. These then do not yield to

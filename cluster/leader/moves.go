@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -97,7 +98,9 @@ func (m *moveTracker) isRelieving(at placement.Location) bool {
 	defer m.mu.Unlock()
 	paused := time.Now().Before(m.pausedUntil)
 	return slices.ContainsFunc(m.list, func(move cluster.ViewMove) bool {
-		return move.From == at.Node && move.FromDir == at.Dir && (move.UnderWay || move.Relief && !paused)
+		leavesIt := move.From == at.Node && move.FromDir == at.Dir
+		willBegin := move.Relief && !paused
+		return leavesIt && (move.UnderWay || willBegin)
 	})
 }
 
@@ -120,28 +123,26 @@ func (t *term) trackMoves(view placement.View, now time.Time) {
 	m.sampleProgress(running, now)
 }
 
-// sampleProgress adds a sample of the bytes that all moves have copied, from which their rate
-// is computed.
+// sampleProgress adds a sample of the bytes that all moves have copied so far, from which their rate is computed. It
+// forgets all samples when no move is running.
 func (m *moveTracker) sampleProgress(running []cluster.ViewMove, now time.Time) {
-	remaining, copied := map[volume.ID]int64{}, int64(0)
-	if len(m.copied) > 0 {
-		copied = m.copied[len(m.copied)-1].bytes
-	}
+	before := m.remaining
+	m.remaining = map[volume.ID]int64{}
 	for _, move := range running {
-		remaining[move.Volume] = move.Bytes
+		m.remaining[move.Volume] = move.Bytes
 	}
-	for id, was := range m.remaining {
-		copied += max(was-remaining[id], 0) // a move that has ended counts as fully copied
-	}
-	m.remaining = remaining
-	if len(remaining) == 0 {
+	if len(running) == 0 {
 		m.copied = nil
 		return
 	}
-	for len(m.copied) > 1 && now.Sub(m.copied[0].at) > rateWindow {
-		m.copied = m.copied[1:]
+	var total int64
+	if len(m.copied) > 0 {
+		total = m.copied[len(m.copied)-1].bytes
 	}
-	m.copied = append(m.copied, byteSample{now, copied})
+	for id, remainedBefore := range before {
+		total += max(remainedBefore-m.remaining[id], 0) // a move that has ended counts as fully copied
+	}
+	m.copied = append(withinRateWindow(m.copied, now), byteSample{now, total})
 }
 
 // rate returns how many bytes are copied per second; 0 while that is unknown.
@@ -156,17 +157,16 @@ func (m *moveTracker) rate() int64 {
 // status returns the state of balancing for operators: the moves that trackMoves saw last, the work and
 // time left, and why moves are paused.
 func (m *moveTracker) status() cluster.ViewBalance {
-	v := cluster.ViewBalance{Rests: m.whyPaused()}
+	whyPaused := m.whyPaused() // it takes the lock itself
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	var v cluster.ViewBalance
 	for _, move := range m.list {
 		v.Work.Copies++
 		v.Work.Bytes += move.Bytes
 	}
-	if v.Work.Copies == 0 { // Rests says why the moves wait, and there are none
-		v.Rests = ""
-	} else if v.Rests == "" {
-		v.Rests = m.waitsFor
+	if v.Work.Copies > 0 { // otherwise nothing waits
+		v.Rests = cmp.Or(whyPaused, m.waitsFor)
 	}
 	v.Work.Rate = m.rate()
 	switch {

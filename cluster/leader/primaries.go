@@ -27,40 +27,44 @@ type primaryBalancer struct {
 	cooldownUntil map[volume.ID]time.Time // volumes that were handed over, and until when they are left alone
 }
 
-// balancePrimaries evens out the number of primaries per node, by ordering one hand-over at a time. It orders one
-// when the last has taken effect or timed out, balancing is not paused, and the imbalance has lasted for
-// primaryBalanceDelay; an operator who starts balancing skips that delay. The volume is then left alone for
-// moveCooldown. done says that there is nothing to hand over, or that repairs or drains come first.
+// balancePrimaries evens out the number of primaries per node, by ordering one hand-over at a time. done says that
+// there is nothing to hand over, or that repairs or drains come first.
 func (t *term) balancePrimaries(view placement.View, now time.Time) (done bool) {
 	balancer := &t.primaries
 	balancer.mu.Lock()
 	defer balancer.mu.Unlock()
-	if !balancer.tookEffectLocked(view) && now.Sub(balancer.orderedAt) < handOverTimeout {
+	lastIsUnderWay := !balancer.tookEffectLocked(view) && now.Sub(balancer.orderedAt) < handOverTimeout
+	if lastIsUnderWay {
 		return false
 	}
-	balancer.orderedAt = time.Time{} // the last order is over
+	balancer.orderedAt = time.Time{}
 	maps.DeleteFunc(balancer.cooldownUntil, func(_ volume.ID, until time.Time) bool { return !now.Before(until) })
 	inCooldown := func(id volume.ID) bool { return !balancer.cooldownUntil[id].IsZero() }
-	next, wanted := placement.BalancePrimaries(view, t.opt.Placement, inCooldown)
-	if wanted {
-		repair, drain := placement.PendingWork(view, t.currentSettings())
-		wanted = !repair && !drain
-	}
-	switch {
-	case !wanted:
+	next, isUneven := placement.BalancePrimaries(view, t.opt.Placement, inCooldown)
+	if !isUneven || hasRepairOrDrain(view, t.currentSettings()) {
 		balancer.unevenSince = time.Time{}
-	case balancer.unevenSince.IsZero():
+		return true
+	}
+	if balancer.unevenSince.IsZero() {
 		balancer.unevenSince = now
-	case t.mayHandOver(now.Sub(balancer.unevenSince)):
+		return false
+	}
+	if t.mayHandOver(now.Sub(balancer.unevenSince)) {
 		balancer.orderLocked(next, now)
 		t.log.Info("handing over a volume to even out the primaries per node",
 			"volume", next.Volume, "peer", next.From, "next", next.To)
 		t.toConfirm.raised.Raise() // wakes the heartbeats, which send the order
 	}
-	return !wanted
+	return false
 }
 
-// mayHandOver reports whether a hand-over may be ordered now, when the primaries have been uneven for so long.
+func hasRepairOrDrain(view placement.View, settings placement.Settings) bool {
+	repair, drain := placement.PendingWork(view, settings)
+	return repair || drain
+}
+
+// mayHandOver reports whether a hand-over may be ordered now. The primaries must have been uneven for
+// primaryBalanceDelay, unless an operator has started balancing, and balancing must not be paused.
 func (t *term) mayHandOver(unevenFor time.Duration) bool {
 	isDue := unevenFor >= primaryBalanceDelay || t.moves.isManual()
 	return isDue && t.moves.whyPaused() == ""
@@ -105,7 +109,8 @@ func (l *primaryBalancer) chosenSuccessor(e *volume.Entry) []volume.Holder {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h, inSync, _ := e.Holder(l.handOver.To)
-	if inSync && l.isOrderedLocked() && e.Volume == l.handOver.Volume && e.Epoch == l.handOver.Epoch {
+	isOrdered := l.isOrderedLocked() && e.Volume == l.handOver.Volume && e.Epoch == l.handOver.Epoch
+	if isOrdered && inSync {
 		return []volume.Holder{h}
 	}
 	return nil

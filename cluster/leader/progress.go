@@ -68,23 +68,30 @@ func (p *progressTracker) noteFailedCopies(view placement.View) {
 	p.stalls.noteFailedCopies(view)
 }
 
-// appendSample returns the samples of the last rateWindow, with latest at the end. It drops all older ones
-// if nothing is left to copy, or nothing has been copied yet. Work that is added counts as if it had always been there.
+// appendSample adds latest to the samples of the bytes left to copy, and returns those from which the rate is
+// estimated.
 func appendSample(past []byteSample, latest byteSample) []byteSample {
-	if latest.bytes == 0 || len(past) == 0 {
+	if isDone := latest.bytes == 0; isDone || len(past) == 0 {
 		return []byteSample{latest}
 	}
 	last := past[len(past)-1]
-	if hasBegun := last.bytes < past[0].bytes; !hasBegun {
+	if hasBegun := last.bytes < past[0].bytes; !hasBegun { // the wait before the first byte would lower the rate
 		past = past[len(past)-1:]
 	}
+	// New work is added to all samples, as if it had always been there. Otherwise it would hide the progress.
+	newWork := max(latest.bytes-last.bytes, 0)
 	for i := range past {
-		past[i].bytes += max(latest.bytes-last.bytes, 0)
+		past[i].bytes += newWork
 	}
-	for len(past) > 1 && latest.at.Sub(past[0].at) > rateWindow {
-		past = past[1:]
+	return append(withinRateWindow(past, latest.at), latest)
+}
+
+// withinRateWindow drops the samples that are older than rateWindow, but always keeps the newest.
+func withinRateWindow(samples []byteSample, now time.Time) []byteSample {
+	for len(samples) > 1 && now.Sub(samples[0].at) > rateWindow {
+		samples = samples[1:]
 	}
-	return append(past, latest)
+	return samples
 }
 
 // estimateRate returns the bytes copied per second, and the seconds that the rest will take. The samples count
@@ -95,7 +102,8 @@ func estimateRate(past []byteSample) (perSecond, seconds int64) {
 		return 0, 0
 	}
 	took := last.at.Sub(first.at).Seconds()
-	copied, tooFewToJudge := first.bytes-last.bytes, min(first.bytes/100, 1<<20)
+	copied := first.bytes - last.bytes
+	tooFewToJudge := min(first.bytes/100, 1<<20) // a hundredth of the work, or 1 MiB
 	if took <= 0 || copied <= tooFewToJudge {
 		return 0, cluster.UnknownSeconds
 	}

@@ -26,29 +26,27 @@ type rebuildPacer struct {
 	backoffs map[volume.ID]backoff
 }
 
-// deferNewCopies paces the rebuilding of copies, and returns the steps that may be proposed now. A step that adds a
-// copy is held back while its volume's backoff runs, or while a master is too old for the command. If such a step
-// also has an urgent part, such as a new primary, that part is returned alone. A step that adds a copy and passes
-// starts a longer backoff for its volume. Backoffs that no longer matter are dropped first.
+// deferNewCopies returns the steps that may be proposed now. A step that adds a copy is held back during its volume's
+// backoff, or while a master is too old for it. Otherwise it passes, and starts a longer backoff.
 func (p *rebuildPacer) deferNewCopies(steps []placement.Step, cat *catalog.Catalog, now time.Time) []placement.Step {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.forgetBackoffsLocked(cat, now)
-	needsUpgrade := func(s placement.Step) bool { return p.log.Allows(commandVersion([]placement.Step{s})) != nil }
 	var out []placement.Step
 	for _, s := range steps {
-		switch b := p.backoffs[s.Volume]; {
-		case !s.Delete() && s.Change.CancelCoding && needsUpgrade(s):
-			// It waits for the upgrade of a master. In a batch it would hold up the other steps.
+		cancelsCoding := !s.Delete() && s.Change.CancelCoding
+		switch last := p.backoffs[s.Volume]; {
+		case cancelsCoding && needsUpgrade(p.log, s):
+			// This step waits too: its refusal would hold up all other steps of the batch.
 		case !addsNewCopy(s):
 			out = append(out, s)
-		case !b.IsDue(now) || needsUpgrade(s):
+		case last.IsDue(now) && !needsUpgrade(p.log, s):
+			p.backoffs[s.Volume] = last.next(now, minRebuildBackoff, maxRebuildBackoff, s.Reason)
+			out = append(out, s)
+		default: // the new copy waits, but an urgent part of the step, such as a new primary, goes ahead
 			if rest, urgent := withoutNewCopies(s, cat); urgent {
 				out = append(out, rest)
 			}
-		default:
-			p.backoffs[s.Volume] = b.next(now, minRebuildBackoff, maxRebuildBackoff, s.Reason)
-			out = append(out, s)
 		}
 	}
 	return out
@@ -65,9 +63,8 @@ func (p *rebuildPacer) forgetBackoffsLocked(cat *catalog.Catalog, now time.Time)
 	}
 }
 
-// admitAdoption reports whether the adoption of a SeaweedFS volume may be proposed now, which is so unless the
-// volume's backoff runs. Only a retry of an unfinished adoption starts a backoff, longer each time. So neither the
-// first attempt nor the first retry waits.
+// admitAdoption reports whether the adoption of a SeaweedFS volume may be proposed now. It may unless the volume is in
+// a backoff. Each retry that is admitted starts a longer backoff, so only the third attempt and later ones wait.
 func (p *rebuildPacer) admitAdoption(cmd *catalog.Adopt, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

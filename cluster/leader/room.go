@@ -20,24 +20,26 @@ const (
 
 const freeSpaceAdvice = "free space on that disk, or add a disk or a volume server"
 
-// checkRoom reports if uploads with the usual replication have no room, or else if those to S3 have none. S3 needs
-// volumes of its own.
+// checkRoom reports uploads that have no room. It checks those with the usual replication first, and then those to S3,
+// which need volumes of their own. causes say why disks are full.
 func (t *term) checkRoom(
 	cat *catalog.Catalog, observed placement.View, usual volume.Placement, causes []fullCause, now time.Time,
 ) []cluster.ViewProblem {
-	whole := func() placement.View { return t.topo.View(cat, now) }
+	wholeView := func() placement.View { return t.topo.View(cat, now) }
 	const defaultCollection = ""
-	err := placement.WhyNoRoom(observed, whole, defaultCollection, usual, t.opt.Now())
-	if err != nil && !errors.Is(err, volume.ErrNoSpace) {
+	err := placement.WhyNoRoom(observed, wholeView, defaultCollection, usual, t.opt.Now())
+	switch {
+	case errors.Is(err, volume.ErrNoSpace):
+		return []cluster.ViewProblem{noRoomProblem("uploads with replication "+usual.String(), causes)}
+	case err != nil:
 		return []cluster.ViewProblem{unmetReplicationProblem(usual, err)}
-	}
-	if err != nil || !cat.Metadata().IsOpen() {
-		return roomProblems("uploads with replication "+usual.String(), err, causes)
+	case !cat.Metadata().IsOpen(): // the store has no S3
+		return nil
 	}
 	ofS3 := volume.ReservedCollection(cat.Metadata().Store)
-	err = placement.WhyNoRoom(observed, whole, ofS3, cat.Replication(ofS3, t.opt.DefaultReplication), t.opt.Now())
+	err = placement.WhyNoRoom(observed, wholeView, ofS3, cat.Replication(ofS3, t.opt.DefaultReplication), t.opt.Now())
 	if errors.Is(err, volume.ErrNoSpace) {
-		return roomProblems("uploads to S3", err, causes)
+		return []cluster.ViewProblem{noRoomProblem("uploads to S3", causes)}
 	}
 	return nil
 }
@@ -53,22 +55,18 @@ func unmetReplicationProblem(usual volume.Placement, err error) cluster.ViewProb
 		"add a volume server, or ask for fewer copies with master.default_replication or weedd replication")
 }
 
-// roomProblems reports that some uploads lack space, unless err is nil. It is only a
-// warning, as a full disk is, so that a full cluster can still be restarted host by host.
-func roomProblems(uploads string, err error, causes []fullCause) []cluster.ViewProblem {
-	if err == nil {
-		return nil
-	}
+// noRoomProblem reports that some uploads lack space: they wait if room is coming, and are refused otherwise. It is
+// only a warning, so that a full cluster can still be restarted host by host.
+func noRoomProblem(uploads string, causes []fullCause) cluster.ViewProblem {
 	if i := slices.IndexFunc(causes, fullCause.isPassing); i >= 0 {
 		p := warnProblem(roomComing, "%s have to wait, or are told to slow down", uploads)
-		return []cluster.ViewProblem{withHeadline(causes[i].addTo(p), "uploads wait for room")}
+		return withHeadline(causes[i].addTo(p), "uploads wait for room")
 	}
 	p := warnProblem(uploadsRefused, "%s are refused: no volume takes files, and a new one does not fit", uploads)
 	if len(causes) > 0 {
-		return []cluster.ViewProblem{causes[0].addTo(p)}
+		return causes[0].addTo(p)
 	}
-	return []cluster.ViewProblem{withFirstStep(p,
-		"add a disk or a volume server; or free space, raise a disk's max, or undo a drain")}
+	return withFirstStep(p, "add a disk or a volume server; or free space, raise a disk's max, or undo a drain")
 }
 
 // fullCause says why a directory is full, and what helps.
@@ -113,63 +111,95 @@ func (t *term) isRoomComing(shortages []placement.Shortage) bool {
 
 const deleteAdvice = "delete files, objects, old versions or open uploads"
 
-// causeOf says why the disk of s is full, and what to do. Unless shards or moves are freeing room, it takes the first
-// cause that applies: garbage in volumes that can be compacted, deleted objects that a backup holds, garbage that
-// cannot be compacted, deleted objects that are not removed yet, or no garbage at all. passing is set if room is coming
-// by itself. Otherwise the text also names other programs' files, if they take a quarter of the disk, or its reserve.
-// s3 may be nil.
+// causeOf says why the disk of s is full, what to do, and whether room is coming by itself. If none is coming, the text
+// also names files that are no volumes, if they take much of the disk. s3 may be nil.
 func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
-	compacts := t.compactsByItself()
-	var objects cluster.S3Contents
+	otherBytes, othersTakeMuch := otherFilesOn(s)
+	facts := fullDisk{
+		Shortage:       s,
+		at:             placement.Location{Node: s.Node, Dir: s.Disk.Dir},
+		compacts:       t.compactsByItself(),
+		work:           t.roomMaker.current(),
+		moves:          &t.moves,
+		othersTakeMuch: othersTakeMuch,
+	}
 	if s3 != nil && s3.Contents != nil {
-		objects = *s3.Contents
+		facts.objects = *s3.Contents
 	}
-	compactable := compactableBytes(s)
-	others, othersTakeMuch := otherFilesOn(s)
-	c := fullCause{at: placement.Location{Node: s.Node, Dir: s.Disk.Dir}, advice: freeSpaceAdvice}
-	switch work := t.roomMaker.current(); {
-	case work.IsComing() && compactable == 0:
-		c.what = "room is coming: " + describeRoomWork(work)
-		c.passing, c.advice = true, "wait"
-	case t.moves.isRelieving(c.at):
-		c.what = "room is coming: volumes are moving to a disk that has space"
-		c.passing, c.advice = true, "wait"
-	case compactable > 0 && !compacts:
-		c.what = fmt.Sprintf("%s of deleted data is not freed, because automatic compaction is off",
-			cluster.Bytes(compactable))
-		c.advice = t.adviseCompactionByHand(objects.Buckets > 0)
+	cause := facts.firstCause(t.adviseCompactionByHand(facts.objects.Buckets > 0))
+	cause.at = facts.at
+	if !cause.passing && othersTakeMuch {
+		cause.what += fmt.Sprintf("; files that are not volumes take %s of %s, and may belong to another program",
+			cluster.Bytes(otherBytes), cluster.Bytes(s.Disk.AllB))
+	}
+	return cause
+}
+
+// fullDisk is what the leader knows about a full disk, and about the work that could free room on it.
+type fullDisk struct {
+	placement.Shortage
+	at             placement.Location
+	work           placement.RoomWork
+	moves          *moveTracker
+	objects        cluster.S3Contents // zero without S3
+	compacts       bool               // automatic compaction is on
+	othersTakeMuch bool               // see otherFilesOn
+}
+
+// firstCause returns the first reason that applies for why the disk is still full. It looks at the work under way, then
+// at the garbage in volumes, and then at the deleted objects of S3. compactByHand is the advice that replaces automatic
+// compaction.
+func (d *fullDisk) firstCause(compactByHand string) fullCause {
+	compactable := compactableBytes(d.Shortage)
+	hasDeletedObjects, deletedObjects := d.objects.GarbageBytes > 0, cluster.Bytes(d.objects.GarbageBytes)
+	removesObjects := d.compacts && d.objects.AheadSeconds == 0 // none are removed while S3's time is ahead
+	switch {
+	case d.work.IsComing() && compactable == 0:
+		return passingCause("room is coming: %s", describeRoomWork(d.work))
+	case d.moves.isRelieving(d.at):
+		return passingCause("room is coming: volumes are moving to a disk that has space")
+	case compactable > 0 && d.compacts:
+		return passingCause("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(compactable))
 	case compactable > 0:
-		c.what = fmt.Sprintf("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(compactable))
-		c.passing, c.advice = true, "wait"
-	case objects.GarbageBytes > 0 && objects.GarbageHeld:
-		c.what = fmt.Sprintf("a backup is running, and holds %s of deleted and replaced objects",
-			cluster.Bytes(objects.GarbageBytes))
-		c.advice = "wait until the backup has ended, or add a disk or a volume server"
-	case len(s.Garbage) > 0: // none of it can be compacted
-		c.what, c.advice = describeStuckGarbage(s)
-	case objects.GarbageBytes > 0 && objects.Undeletable != "":
-		c.what = fmt.Sprintf("%s of deleted and replaced objects cannot be removed (%s)",
-			cluster.Bytes(objects.GarbageBytes), objects.Undeletable)
-		c.advice = objects.HowToDelete()
-	case objects.GarbageBytes > 0 && objects.AheadSeconds == 0 && compacts:
-		// while S3's time is ahead of the clocks, garbage is not removed
-		c.what = fmt.Sprintf("room is coming: %s of deleted and replaced objects are being removed",
-			cluster.Bytes(objects.GarbageBytes))
-		c.passing, c.advice = true, "wait"
-	case !compacts && !othersTakeMuch: // shards may have some garbage that only a rewrite by hand would free
-		c.what = "automatic compaction is off, so deleted data keeps its room"
-		c.advice = deleteAdvice + "; then " + t.adviseCompactionByHand(objects.Buckets > 0)
-	case !othersTakeMuch:
-		c.what = "there is too little deleted data for a compaction to help"
-		c.advice = deleteAdvice + "; or add a disk or a volume server"
-	default:
-		c.what = "no compaction would help"
+		what := fmt.Sprintf("%s of deleted data is not freed, because automatic compaction is off",
+			cluster.Bytes(compactable))
+		return fullCause{what: what, advice: compactByHand}
+	case hasDeletedObjects && d.objects.GarbageHeld:
+		what := fmt.Sprintf("a backup is running, and holds %s of deleted and replaced objects", deletedObjects)
+		return fullCause{what: what, advice: "wait until the backup has ended, or add a disk or a volume server"}
+	case len(d.Garbage) > 0: // none of it can be compacted
+		what, advice := describeStuckGarbage(d.Shortage)
+		return fullCause{what: what, advice: advice}
+	case hasDeletedObjects && d.objects.Undeletable != "":
+		what := fmt.Sprintf("%s of deleted and replaced objects cannot be removed (%s)",
+			deletedObjects, d.objects.Undeletable)
+		return fullCause{what: what, advice: d.objects.HowToDelete()}
+	case hasDeletedObjects && removesObjects:
+		return passingCause("room is coming: %s of deleted and replaced objects are being removed", deletedObjects)
 	}
-	if !c.passing && othersTakeMuch {
-		c.what += fmt.Sprintf("; files that are not volumes take %s of %s, and may belong to another program",
-			cluster.Bytes(others), cluster.Bytes(s.Disk.AllB))
+	return d.causeWithoutGarbage(compactByHand)
+}
+
+// causeWithoutGarbage says what helps a full disk on which no garbage is about to be freed.
+func (d *fullDisk) causeWithoutGarbage(compactByHand string) fullCause {
+	switch {
+	case d.othersTakeMuch:
+		return fullCause{what: "no compaction would help", advice: freeSpaceAdvice}
+	case !d.compacts: // shards may have some garbage that only a rewrite by hand would free
+		return fullCause{
+			what:   "automatic compaction is off, so deleted data keeps its room",
+			advice: deleteAdvice + "; then " + compactByHand,
+		}
 	}
-	return c
+	return fullCause{
+		what:   "there is too little deleted data for a compaction to help",
+		advice: deleteAdvice + "; or add a disk or a volume server",
+	}
+}
+
+// passingCause returns a cause that ends without an operator.
+func passingCause(format string, args ...any) fullCause {
+	return fullCause{passing: true, what: fmt.Sprintf(format, args...), advice: "wait"}
 }
 
 // compactableBytes adds up the garbage whose compaction nothing prevents.
@@ -194,13 +224,14 @@ func (t *term) adviseCompactionByHand(hasBuckets bool) string {
 	return advice
 }
 
-// otherFilesOn returns the bytes of the files that are no volumes. They take much if they fill a quarter of the disk,
-// or have eaten into its reserve.
+// otherFilesOn returns the bytes of the files on a disk that are no volumes. They take much if they fill a quarter of
+// the disk. They also do if half of the disk's reserve is gone, and removing them would give it the room that it lacks.
 func otherFilesOn(s placement.Shortage) (bytes int64, takeMuch bool) {
 	used := int64(s.Disk.AllB - min(s.Disk.FreeB, s.Disk.AllB))
 	bytes = used - s.Stored
-	isSqueezed := s.Disk.FreeB < s.Disk.MinFreeB/2 && bytes >= missingRoom(s.Disk)
-	return bytes, bytes >= int64(s.Disk.AllB/4) || isSqueezed
+	fillAQuarter := bytes >= int64(s.Disk.AllB/4)
+	haveEatenReserve := s.Disk.FreeB < s.Disk.MinFreeB/2 && bytes >= missingRoom(s.Disk)
+	return bytes, fillAQuarter || haveEatenReserve
 }
 
 // missingRoom returns how much a full disk lacks to take new files. With that much, any of its volumes can be
@@ -267,8 +298,9 @@ func (f *roomForecast) noteSurvey(coming bool, now time.Time) {
 // explain replaces the error err of a request for a volume by volume.ErrRoomComing, if the request lacks only
 // space and room may be coming. The upload then waits instead of failing.
 func (f *roomForecast) explain(view placement.View, req GrowRequest, err error, now time.Time) error {
+	meetsFullDisk := errors.Is(err, volume.ErrNoSpace) && f.fullDisks > 0
 	mayBeComing := f.coming || !now.After(f.unknownUntil)
-	if !errors.Is(err, volume.ErrNoSpace) || f.fullDisks == 0 || !mayBeComing {
+	if !meetsFullDisk || !mayBeComing {
 		return err
 	}
 	if _, placeErr := placement.ChooseNodes(view, req); placeErr == nil { // it fits, so it was refused for another reason

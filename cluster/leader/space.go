@@ -60,37 +60,20 @@ func (s *spaceState) freeableOn(node volume.NodeID) (byDir map[string]int64) {
 	return byDir
 }
 
-// sum adds up the disks of the nodes that are alive, but not those that are drained. Each file system counts once.
-// Uploads must leave the room that is kept for a compaction; copies and shards may take it.
+// sum adds up the space on the disks that can take data, and reckons how much new data of spec fits there. A file
+// system that several directories share counts once.
 func (s *spaceState) sum(
 	nodes []cluster.ViewNode, spec volume.Spec, drainOf func(volume.NodeID) volume.DrainOrder,
 ) (space cluster.ViewSpace) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	isOut := func(n cluster.ViewNode) bool { return !n.Alive || drainOf(n.ID).Node }
-	nodes = slices.DeleteFunc(slices.Clone(nodes), isOut)
-	isUsable := func(n cluster.ViewNode, d volume.DiskReport) bool {
-		return (d.Fenced == "" || d.Full) && !drainOf(n.ID).Has(d.Dir)
-	}
-	sharers := map[string]int64{} // how many directories each known file system has
-	for _, n := range nodes {
-		for _, d := range n.Disks {
-			if isUsable(n, d) && d.Device != "" {
-				sharers[d.Device]++
-			}
-		}
-	}
-	disks := map[volume.NodeID][]placement.SharedDisk{}
-	for _, n := range nodes {
-		for _, d := range n.Disks {
-			if !isUsable(n, d) {
-				continue
-			}
-			freeable := s.prospect.Freeable[placement.Location{Node: n.ID, Dir: d.Dir}]
-			shares := max(sharers[d.Device], 1)
+	disks := usableDisks(nodes, drainOf)
+	for node, ofNode := range disks {
+		for _, d := range ofNode {
+			freeable := s.prospect.Freeable[placement.Location{Node: node, Dir: d.Dir}]
+			aboveReserve := max(int64(d.FreeB)-int64(d.MinFreeB), 0)
 			space.Freeable += freeable
-			space.Available += freeable + max(int64(d.FreeB)-int64(d.MinFreeB), 0)/shares
-			disks[n.ID] = append(disks[n.ID], placement.SharedDisk{DiskReport: d, Sharers: shares})
+			space.Available += freeable + aboveReserve/d.Sharers
 		}
 	}
 	usable := s.prospect.Usable(disks, spec)
@@ -99,14 +82,45 @@ func (s *spaceState) sum(
 	return space
 }
 
-// deletedObjects returns the contents of S3, and whether the blobs of its deleted objects are removed early when
-// uploads need the room. s3 may be nil.
+// usableDisks returns the directories of the running nodes that are neither drained nor faulty. Each says how many of
+// them share its file system.
+func usableDisks(
+	nodes []cluster.ViewNode, drainOf func(volume.NodeID) volume.DrainOrder,
+) map[volume.NodeID][]placement.SharedDisk {
+	disks, dirsOnDevice := map[volume.NodeID][]placement.SharedDisk{}, map[string]int64{}
+	for _, n := range nodes {
+		if !n.Alive {
+			continue
+		}
+		for _, d := range n.Disks {
+			isFaulty := d.Fenced != "" && !d.Full // a full directory is fenced too
+			if isFaulty || drainOf(n.ID).Has(d.Dir) {
+				continue
+			}
+			disks[n.ID] = append(disks[n.ID], placement.SharedDisk{DiskReport: d})
+			if d.Device != "" {
+				dirsOnDevice[d.Device]++
+			}
+		}
+	}
+	for _, ofNode := range disks {
+		for i, d := range ofNode {
+			ofNode[i].Sharers = max(dirsOnDevice[d.Device], 1)
+		}
+	}
+	return disks
+}
+
+// deletedObjects returns the contents of S3. areRemoved says that the blobs of deleted objects can be removed at once
+// when uploads need their room. s3 may be nil.
 func (t *term) deletedObjects(s3 *cluster.ViewS3) (objects *cluster.S3Contents, areRemoved bool) {
 	if s3 == nil || s3.Contents == nil || !t.compactsByItself() {
 		return nil, false
 	}
 	objects = s3.Contents
-	return objects, !objects.GarbageHeld && objects.Undeletable == "" && objects.AheadSeconds <= 0
+	isHeldByBackup, deletesFail, timeIsAhead := objects.GarbageHeld, objects.Undeletable != "", objects.AheadSeconds > 0
+	mustStay := isHeldByBackup || deletesFail || timeIsAhead
+	return objects, !mustStay
 }
 
 // addDeletedObjects adds to v.Space the room that deleted objects of S3 still take, if it is freed when uploads need
@@ -121,11 +135,7 @@ func (t *term) addDeletedObjects(v *cluster.View) {
 	if blobs.Degraded > 0 { // a volume that lacks a copy is not compacted
 		return
 	}
-	// The volumes may report blobs as deleted before the metadata stops counting them, and those must not count
-	// twice. So the metadata's number is capped by the live bytes of the volumes that belong to no object.
-	unreferenced := max(blobs.Bytes-blobs.Garbage-objects.Bytes, 0)
-	toDelete := min(objects.GarbageBytes, unreferenced)
-	share := float64(toDelete) / float64(max(blobs.Bytes, 1))
+	share := shareToDelete(blobs, objects)
 	freed := int64(share * float64(blobs.Disk)) // on the disks, with all copies and shards
 	v.Space.Freeable += freed
 	v.Space.Available += freed
@@ -136,6 +146,16 @@ func (t *term) addDeletedObjects(v *cluster.View) {
 	} else {
 		v.Space.Usable += freed / int64(v.Space.Copies)
 	}
+}
+
+// shareToDelete returns the share of the bytes in S3's volumes, from 0 to 1, that belongs to deleted objects and that
+// the volumes still count as live. blobs has the totals of those volumes.
+func shareToDelete(blobs cluster.ViewGroup, objects *cluster.S3Contents) float64 {
+	live := blobs.Bytes - blobs.Garbage
+	liveWithoutObject := max(live-objects.Bytes, 0)
+	// The metadata may still count blobs that the volumes already report as garbage. They must not count twice.
+	toDelete := min(objects.GarbageBytes, liveWithoutObject)
+	return float64(toDelete) / float64(max(blobs.Bytes, 1))
 }
 
 // mainSpec returns the spec for which the status reckons space and survival. That is the spec of S3 while the store
@@ -149,28 +169,42 @@ func (t *term) mainSpec(cat *catalog.Catalog, v *cluster.View, usual volume.Plac
 	return volume.Spec{Collection: ofS3, Placement: cat.Replication(ofS3, t.opt.DefaultReplication)}
 }
 
-// nearlyFullProblems warns when nine tenths of what uploads can fill are taken. A node that is down, and a faulty
-// disk, have problems of their own.
+// nearlyFullProblems warns when nine tenths of what uploads can fill are taken.
 func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
-	isUnsizedOrFaulty := func(d volume.DiskReport) bool { return d.AllB == 0 || d.Trouble() != "" && !d.Full }
-	isInDoubt := func(n cluster.ViewNode) bool {
-		return !n.Alive || n.Unheard() || slices.ContainsFunc(n.Disks, isUnsizedOrFaulty)
+	if !isSpaceKnown(v) {
+		return nil
 	}
-	isGone := func(n cluster.ViewNode) bool { return !n.Alive && isDrained(v, n.ID) }
-	nodes := slices.DeleteFunc(slices.Clone(v.Nodes), isGone)
-	taken := -v.Space.Freeable
+	taken := -v.Space.Freeable // what compactions can free does not count
 	for _, dir := range v.Summary.Dirs {
 		taken += dir.Disk
 	}
-	if slices.ContainsFunc(nodes, isInDoubt) || len(nodes) < v.Space.Copies {
-		return nil
-	}
-	if hasATenthLeft := v.Space.OnDisks(v.Space.Usable) >= taken/9; hasATenthLeft { // taken is the other nine
+	left := v.Space.OnDisks(v.Space.Usable)
+	if hasATenthLeft := left >= taken/9; hasATenthLeft { // one tenth is a ninth of the other nine
 		return nil
 	}
 	p := warnProblem(nearlyFull, "the store is nearly full: uploads will be refused after about %s more",
 		cluster.Bytes(v.Space.Usable))
 	return []cluster.ViewProblem{withFirstStep(p, deleteAdvice+"; or add a disk")}
+}
+
+// isSpaceKnown reports whether v.Space shows the whole store. It does not while a node is down or unheard, a disk is
+// faulty, or there are too few nodes for the copies. Those cases have problems of their own.
+func isSpaceKnown(v *cluster.View) bool {
+	isUnsizedOrFaulty := func(d volume.DiskReport) bool {
+		isFaulty := d.Trouble() != "" && !d.Full
+		return d.AllB == 0 || isFaulty
+	}
+	nodes := 0
+	for _, n := range v.Nodes {
+		if isGoneForGood := !n.Alive && isDrained(v, n.ID); isGoneForGood {
+			continue
+		}
+		if !n.Alive || n.Unheard() || slices.ContainsFunc(n.Disks, isUnsizedOrFaulty) {
+			return false
+		}
+		nodes++
+	}
+	return nodes >= v.Space.Copies
 }
 
 // fullSoonProblems warns about a month before the store is full. It stays beside other problems of space and of

@@ -53,58 +53,76 @@ type copyFailures struct {
 	count  int
 }
 
-// noteFailedCopies records new copies that have failed. It must see every round, because the round
-// removes them.
+// noteFailedCopies counts for each volume how often its new copies have failed. Copies that fail in the same round
+// count once. Every round must call it, because the round then removes the failed copies.
 func (s *stallMonitor) noteFailedCopies(view placement.View) {
 	for i := range view.Volumes {
 		vol := &view.Volumes[i]
-		was := s.failed[vol.Entry.Volume]
-		current := copyFailures{count: was.count + 1} // copies that fail together count once
-		for _, h := range vol.Entry.Joining {
-			if bad := vol.WhyBad(h); bad != "" {
-				current.copies = append(current.copies, h.Copy)
-				if !slices.Contains(was.copies, h.Copy) {
-					current.why = fmt.Sprintf("the last, on node %s, is %s", h.Node, bad)
-				}
-			}
+		known := s.failed[vol.Entry.Volume]
+		failed, whyNew := failedJoiningCopies(vol, known.copies)
+		if whyNew == "" {
+			continue
 		}
-		if current.why != "" { // a copy has failed that was not counted yet
-			if s.failed == nil {
-				s.failed = map[volume.ID]copyFailures{}
-			}
-			s.failed[vol.Entry.Volume] = current
+		if s.failed == nil {
+			s.failed = map[volume.ID]copyFailures{}
 		}
+		s.failed[vol.Entry.Volume] = copyFailures{copies: failed, why: whyNew, count: known.count + 1}
 	}
 }
 
-// update replaces the tracked copy tasks, and notes since when each has made no progress. It
-// does the same for drains that have only old copies left to drop.
+// failedJoiningCopies returns the joining copies of vol that have failed. whyNew describes the last of them that is not
+// among the known ones; "" if all are known.
+func failedJoiningCopies(vol *placement.Volume, known []volume.CopyID) (failed []volume.CopyID, whyNew string) {
+	for _, h := range vol.Entry.Joining {
+		bad := vol.WhyBad(h)
+		if bad == "" {
+			continue
+		}
+		failed = append(failed, h.Copy)
+		if !slices.Contains(known, h.Copy) {
+			whyNew = fmt.Sprintf("the last, on node %s, is %s", h.Node, bad)
+		}
+	}
+	return failed, whyNew
+}
+
+// update notes since when each copy task, and each drain that only has old copies left to drop, has made no progress.
 func (s *stallMonitor) update(tasks []placement.CopyTask, drains []cluster.ViewDrain, now time.Time) {
-	was := map[volume.ID]trackedTask{}
-	for _, w := range s.tasks {
-		was[w.Volume] = w
+	s.trackTasks(tasks, now)
+	s.trackDrops(drains, now)
+}
+
+// trackTasks replaces the tracked tasks, and keeps the progress and the failures of those that go on.
+func (s *stallMonitor) trackTasks(tasks []placement.CopyTask, now time.Time) {
+	lastProgress := map[volume.ID]progressReading{}
+	for _, task := range s.tasks {
+		lastProgress[task.Volume] = task.progress
 	}
 	failed := map[volume.ID]copyFailures{}
 	s.tasks = nil
-	for _, c := range tasks {
-		w := was[c.Volume]
-		w.CopyTask = c
-		w.progress = w.progress.updated(c.Progress, now)
-		if c.MayStall || c.Blocked != "" { // it has a reason to stand still, so this time does not count
-			w.progress.since = now
+	for _, task := range tasks {
+		progress := lastProgress[task.Volume].updated(task.Progress, now)
+		if task.MayStall || task.Blocked != "" { // it has a reason to stand still, so this time does not count
+			progress.since = now
 		}
-		if f, ok := s.failed[c.Volume]; ok { // failures are kept only while the task lasts
-			failed[c.Volume] = f
+		if failures, ok := s.failed[task.Volume]; ok {
+			failed[task.Volume] = failures
 		}
-		s.tasks = append(s.tasks, w)
+		s.tasks = append(s.tasks, trackedTask{CopyTask: task, progress: progress})
 	}
+	s.failed = failed
+}
+
+// trackDrops notes since when each drain that has moved all its copies has had the same number of old ones to drop.
+func (s *stallMonitor) trackDrops(drains []cluster.ViewDrain, now time.Time) {
 	dropping := map[catalog.Drain]progressReading{}
 	for _, d := range drains {
-		if key := (catalog.Drain{Node: d.Node, Dir: d.Dir}); d.Work.Copies == 0 && d.Dropping > 0 {
+		if d.Work.Copies == 0 && d.Dropping > 0 {
+			key := catalog.Drain{Node: d.Node, Dir: d.Dir}
 			dropping[key] = s.dropping[key].updated(int64(d.Dropping), now)
 		}
 	}
-	s.failed, s.dropping = failed, dropping
+	s.dropping = dropping
 }
 
 // whyStalled says why a task counts as stalled: more than two of its new copies have failed, or it has not
@@ -122,9 +140,9 @@ func (s *stallMonitor) whyStalled(w trackedTask, now time.Time) string {
 	return ""
 }
 
-// problems reports repairs and drains that have no destination or make no progress, as of the
-// last update. nodesStable is false while a volume server is starting or stopping: it may be
-// the destination that is missing, so that is only a warning.
+// problems reports repairs and drains that have no destination or make no progress, as of the last update.
+// nodesStable is false while a volume server is starting or stopping. That server may be the missing destination, so
+// the lack of one is then only a warning.
 func (s *stallMonitor) problems(
 	drains []cluster.ViewDrain, adv *adviser, nodesStable bool, now time.Time,
 ) (out []cluster.ViewProblem) {
@@ -168,7 +186,8 @@ func (s *stallMonitor) problems(
 // addSpaceAdvice is what a person can do when no node can take a copy.
 const addSpaceAdvice = "add a volume server, or bring back or make room on one that is named here"
 
-// countReasons returns for how many tasks why has a reason, and the first reason with its volume.
+// countReasons asks why for each task, and counts the answers that are not empty. reason is the first of them, with the
+// number of its volume.
 func (s *stallMonitor) countReasons(why func(trackedTask) string) (n int, reason string) {
 	for _, w := range s.tasks {
 		if text := why(w); text != "" {

@@ -11,19 +11,19 @@ import (
 // counts those that got in sync, failed those that failed first.
 type repairCounters struct{ done, failed atomic.Int64 }
 
-// countRepairs counts, for the metrics, the joining copies that a change of an entry from was
-// to next has brought in sync, or has removed because they failed.
-func (t *term) countRepairs(was, next *volume.Entry) {
-	if was.State == volume.StateNew || len(was.Leaving) > 0 {
-		return // the volume is being made, or moves
+// countRepairs updates the metrics of repairs after an entry has changed from before to after. A joining copy counts as
+// done if it is in sync now, and as failed if it was removed for being bad.
+func (t *term) countRepairs(before, after *volume.Entry) {
+	if before.State == volume.StateNew || len(before.Leaving) > 0 {
+		return // the copies of a new volume, or of a move, are no repairs
 	}
-	for _, h := range was.Joining {
-		switch inSync, named := next.Names(h); {
+	for _, h := range before.Joining {
+		switch inSync, isStillListed := after.Names(h); {
 		case inSync:
 			t.repairs.done.Add(1)
-		case !named:
+		case !isStillListed:
 			cat, _ := t.opt.Log.Catalog()
-			if _, vol := t.topo.VolumeView(cat, was, time.Now()); vol.WhyBad(h) != "" {
+			if _, vol := t.topo.VolumeView(cat, before, time.Now()); vol.WhyBad(h) != "" {
 				t.repairs.failed.Add(1)
 			}
 		}

@@ -120,6 +120,11 @@ func commandVersion(steps []placement.Step) uint8 {
 	return catalog.Command{Change: &batch}.Version()
 }
 
+// needsUpgrade reports whether some master is too old for the step s, which must not be a deletion.
+func needsUpgrade(log Log, s placement.Step) bool {
+	return log.Allows(versionOfChange(*s.Change)) != nil
+}
+
 // versionOfChange returns the protocol version that masters need for such a change.
 func versionOfChange(ch catalog.Change) uint8 {
 	return catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{ch}}}.Version()

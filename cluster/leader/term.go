@@ -165,7 +165,8 @@ func (t *term) runRounds() {
 		t.runRound(cat)
 		due := t.cadence.nextRound(len(cat.Volumes()), t.agenda.SteadyUntil())
 		t.awaitRound(due, catalogChanged, gossipChanged, observed)
-		t.absences.noteAlive(members, time.Now()) // again: any change in gossip would have ended the wait
+		// These members were alive during the whole wait, because any change in gossip would have ended it.
+		t.absences.noteAlive(members, time.Now())
 	}
 }
 
@@ -183,9 +184,10 @@ func (t *term) awaitRound(due time.Time, catalogChanged, gossipChanged, observed
 		case <-timer.C:
 			return
 		case <-volumeChanged:
-			volumeChanged = nil // it stays closed
+			volumeChanged = nil // the channel stays closed, and would fire again
 			t.cadence.changedAt = time.Now()
-			timer.Reset(max(time.Until(t.cadence.roundAt.Add(roundInterval)), t.cadence.roundDelay()))
+			regularRound := t.cadence.roundAt.Add(roundInterval)
+			timer.Reset(max(time.Until(regularRound), t.cadence.roundDelay()))
 			continue
 		case <-catalogChanged:
 		case <-gossipChanged:
@@ -250,7 +252,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 	t.progress.update(view, t.currentSettings(), cat.Drains(), now)
 	t.leftOvers.update(view, t.opt.Placement)
 	growing := t.growAhead(cat, view, now)
-	if growing || !t.agenda.SteadyUntil().After(now) { // something is in motion, so rounds go on
+	if isSteady := !growing && t.agenda.SteadyUntil().After(now); !isSteady { // rounds must go on
 		t.cadence.changedAt = now
 	}
 }
@@ -270,16 +272,23 @@ func (t *term) runSurvey(view placement.View, mayMove bool, now time.Time) {
 	t.surveyRoom(view, now)
 	t.scheduleCompactions(view, now)
 	t.startConversions(view, now)
-	if mayMove && !t.roomMaker.current().Codes { // shards free more room than moves, and no volume that moves gets them
+	// Moves wait while shards are being made for room. Shards free more, and a moving volume cannot go into shards.
+	if mayMove && !t.roomMaker.current().Codes {
 		t.startMoves(view, now)
 	}
 	t.trackMoves(view, now)
-	balance := t.moves.status()
-	paused := balance.Rests != ""
-	moving := balance.Work.Copies > 0 && (!paused || balance.Moves[0].UnderWay) // running moves are listed first
-	if moving || t.moves.isManual() || t.primaries.isBusy(now) || t.compactions.isBusy() || t.conversions.isBusy() {
+	isBalancing := hasActiveMoves(t.moves.status()) || t.moves.isManual() || t.primaries.isBusy(now)
+	if isBalancing || t.compactions.isBusy() || t.conversions.isBusy() {
 		t.cadence.requestSurvey()
 	}
+}
+
+// hasActiveMoves reports whether a move is under way, or is planned and need not wait.
+func hasActiveMoves(balance cluster.ViewBalance) bool {
+	if balance.Work.Copies == 0 {
+		return false
+	}
+	return balance.Rests == "" || balance.Moves[0].UnderWay // running moves are listed first
 }
 
 // requestSurvey has all volumes examined soon, for an operator who waits.
