@@ -93,30 +93,30 @@ func (a *adopter) trackForeign(view placement.View, now time.Time) {
 	maps.DeleteFunc(a.shardsMissingSince, func(id volume.ID, _ time.Time) bool { return !present[id] })
 }
 
-// planShardAdoptions returns the adoptions of volumes that SeaweedFS has erasure-coded, and tracks since when
-// shards of each are missing. Their entries say that they go into shards again, so there are none until all
-// masters know that field, volume.Entry.Form.
+// planShardAdoptions returns the adoptions of volumes that SeaweedFS has erasure-coded, and tracks since when each has
+// lacked shards. It returns none while a master is too old to know volume.Entry.Form, which these adoptions set.
 func (a *adopter) planShardAdoptions(view placement.View, now time.Time) []placement.Adoption {
 	if a.opt.Log.Allows(formVersion) != nil {
 		return nil
 	}
-	return placement.PlanShardAdoptions(view, a.opt.Placement, func(id volume.ID, missing bool) time.Duration {
-		switch {
-		case !missing:
+	missingFor := func(id volume.ID, lacksShards bool) time.Duration {
+		if !lacksShards {
 			delete(a.shardsMissingSince, id)
 			return 0
-		case a.shardsMissingSince[id].IsZero():
+		}
+		if a.shardsMissingSince[id].IsZero() {
 			a.shardsMissingSince[id] = now
 		}
 		return now.Sub(a.shardsMissingSince[id])
-	})
+	}
+	return placement.PlanShardAdoptions(view, a.opt.Placement, missingFor)
 }
 
 // formVersion is the protocol version of masters that know volume.Entry.Form.
 var formVersion = versionOfChange(catalog.Change{Next: volume.Entry{Form: volume.FormShards}})
 
 // adoptForeignShards begins to adopt the volumes that op names and SeaweedFS has erasure-coded, and returns an
-// explanation for each. A dry run only returns those. It fails unless the adoption of every such volume has begun.
+// explanation for each. A dry run only returns the explanations.
 func (a *adopter) adoptForeignShards(ctx context.Context, op cluster.Code) (adopted []cluster.Explanation, err error) {
 	cat, _ := a.opt.Log.Catalog()
 	var ids []volume.ID
@@ -130,33 +130,41 @@ func (a *adopter) adoptForeignShards(ctx context.Context, op cluster.Code) (adop
 	if len(ids) == 0 || op.DryRun {
 		return adopted, nil
 	}
+	if err := a.beginShardAdoptions(ctx, cat, ids); err != nil {
+		return nil, err
+	}
+	return adopted, nil
+}
+
+// beginShardAdoptions proposes the adoptions of the erasure-coded volumes ids. It fails unless all of them have begun.
+func (a *adopter) beginShardAdoptions(ctx context.Context, cat *catalog.Catalog, ids []volume.ID) error {
 	if a.opt.Placement.NoAdopt {
-		return nil, fmt.Errorf("%w: volume %d stays in SeaweedFS's shards because master.adopt is false",
+		return fmt.Errorf("%w: volume %d stays in SeaweedFS's shards because master.adopt is false",
 			volume.ErrBadRequest, ids[0])
 	}
 	if err := a.opt.Log.Allows(formVersion); err != nil {
-		return nil, fmt.Errorf("volumes %v, which SeaweedFS has erasure-coded: %w", ids, err)
+		return fmt.Errorf("volumes %v, which SeaweedFS has erasure-coded: %w", ids, err)
 	}
-	// so that no other volume is adopted for having long lacked shards
+	// The plan would also adopt other volumes that have long lacked shards, so it is told that none has.
 	neverMissing := func(volume.ID, bool) time.Duration { return 0 }
 	view := a.topo.View(cat, time.Now())
 	for _, plan := range placement.PlanShardAdoptions(view, a.opt.Placement, neverMissing, ids...) {
 		if plan.Adopt == nil {
-			return nil, fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, plan.Volume, plan.Problem)
+			return fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, plan.Volume, plan.Problem)
 		}
 		if err := a.proposeAdopt(ctx, plan.Adopt); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	cat, _ = a.opt.Log.Catalog()
 	for _, id := range ids {
 		if _, begun := cat.Volume(id); !begun {
-			return nil, fmt.Errorf(
+			return fmt.Errorf(
 				"%w: volume %d: nodes with its shards are down or have not reported their volumes yet",
 				volume.ErrUnavailable, id)
 		}
 	}
-	return adopted, nil
+	return nil
 }
 
 // proposeAdopt proposes an adoption. It gives the first copy an id if the plan has left that open.
@@ -181,9 +189,10 @@ func (a *adopter) pendingAdoptions(view placement.View) (ids []volume.ID) {
 	for _, s := range view.Strays {
 		id := s.Report.Volume
 		_, inCatalog := cat.Volume(id)
-		adoptable := s.Report.IsForeign() && s.Report.Adoptable && !inCatalog && !s.Deleted
+		isNew := !inCatalog && !s.Deleted
+		adoptable := s.Report.IsForeign() && s.Report.Adoptable
 		refused := a.notAdopted[id] != "" || a.opt.Placement.NoAdopt
-		if adoptable && !refused {
+		if isNew && adoptable && !refused {
 			ids = append(ids, id)
 		}
 	}
@@ -202,16 +211,17 @@ func (a *adopter) notAdoptedProblems() (out []cluster.ViewProblem) {
 }
 
 // adoptionProblem reports a volume whose adoption has begun. It is an error if the first copy is not healthy.
-func adoptionProblem(vol placement.Volume) (cluster.ViewProblem, bool) {
-	h := vol.Entry.InSync[0]
+func adoptionProblem(vol placement.Volume) cluster.ViewProblem {
+	first := vol.Entry.InSync[0]
 	for _, c := range vol.Copies {
-		if c.Node == h.Node && c.Report.Copy == h.Copy && c.Report.State != volume.CopyHealthy {
+		isFirst := c.Node == first.Node && c.Report.Copy == first.Copy
+		if isFirst && c.Report.State != volume.CopyHealthy {
 			return errorProblem(adoptionFailed, "volume %d cannot be adopted from SeaweedFS's files: node %s: %s",
-				vol.Entry.Volume, h.Node, c.Report.Reason), true
+				vol.Entry.Volume, first.Node, c.Report.Reason)
 		}
 	}
 	return warnProblem(adoptionRuns, "volume %d is being adopted from SeaweedFS's files on node %s",
-		vol.Entry.Volume, h.Node), true
+		vol.Entry.Volume, first.Node)
 }
 
 // changedFilesProblems reports copies that another program has written to, as when SeaweedFS has run on the files.

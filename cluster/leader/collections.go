@@ -25,7 +25,7 @@ const newCollectionsDivisor = 10
 // ones (volume.ErrBusy). limit is the maximum number, 0 for none. S3's collection is always
 // admitted, because no client can ask for it.
 func (n *collectionLimiter) admit(cat *catalog.Catalog, name string, limit int, now time.Time) error {
-	if name == "" || limit == 0 || volume.IsReserved(name) {
+	if isExempt := name == "" || volume.IsReserved(name); isExempt || limit == 0 {
 		return nil
 	}
 	existing := map[string]struct{}{}
@@ -57,7 +57,8 @@ func (n *collectionLimiter) refill(perMinute int, now time.Time) {
 		n.tokens, n.refilledAt = perMinute, now
 		return
 	}
-	if earned := int(int64(perMinute) * int64(since) / int64(time.Minute)); earned > 0 {
+	earned := int(int64(perMinute) * int64(since) / int64(time.Minute))
+	if earned > 0 { // otherwise refilledAt stays, so that frequent calls still add up to a token
 		n.tokens, n.refilledAt = min(n.tokens+earned, perMinute), now
 	}
 }

@@ -17,33 +17,33 @@ const leaseValidity = 300 * time.Millisecond
 // reported what they have. Callers wait for a second.
 const unreportedTimeout = 700 * time.Millisecond
 
-// Entry returns the entry of a volume, or what volume servers report about one that the
-// catalog does not have, see volume.Entry.Foreign. The error is volume.ErrNoVolume if there
-// is no such volume. Unless the volume was deleted, Entry first confirms that this node
-// leads: a process that was suspended may take itself for the leader while another one creates
-// volumes. The error is volume.ErrUnreported while the volume may be on a node that has not
-// reported what it has, or waits for a takeover. Other masters may lag behind the leader.
+// Entry returns the entry of a volume. For a foreign volume, which the catalog lacks, the entry is made from the volume
+// servers' reports; see volume.Entry.Foreign.
+//
+// The error is volume.ErrNoVolume if there is no such volume. It is volume.ErrUnreported if the volume may be on a node
+// that has not reported yet, or waits for a takeover.
 func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return volume.Entry{}, err
 	}
 	e, certain := t.lookupEntry(id)
-	var unreported []string
+	var whyItMayExist []string
 	if !certain {
-		unreported = append(t.awaitReports(ctx, id), t.copiesAwaitingTakeover(id)...)
+		whyItMayExist = append(t.awaitReports(ctx, id), t.copiesAwaitingTakeover(id)...)
+		// A process that was suspended may take itself for the leader while another one creates volumes.
 		if err := t.opt.ConfirmLeadership(ctx); err != nil {
 			return volume.Entry{}, err
 		}
 		e, certain = t.lookupEntry(id)
 	}
-	switch {
-	case e.Volume != 0:
+	if found := e.Volume != 0; found {
 		return e, nil
-	case certain || len(unreported) == 0:
+	}
+	if certain || len(whyItMayExist) == 0 {
 		return e, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, id)
 	}
-	return e, fmt.Errorf("%w: volume %d may exist: %s", volume.ErrUnreported, id, strings.Join(unreported, ", "))
+	return e, fmt.Errorf("%w: volume %d may exist: %s", volume.ErrUnreported, id, strings.Join(whyItMayExist, ", "))
 }
 
 // awaitReports waits for a moment until something is known about a volume, or every node has
@@ -55,7 +55,8 @@ func (t *term) awaitReports(ctx context.Context, id volume.ID) (unreported []str
 		observed := t.observed.Wait()
 		cat, _ := t.opt.Log.Catalog()
 		unreported = t.topo.Unreported(cat, time.Now())
-		if e, certain := t.lookupEntry(id); e.Volume != 0 || certain || len(unreported) == 0 {
+		e, certain := t.lookupEntry(id)
+		if isKnown := e.Volume != 0 || certain; isKnown || len(unreported) == 0 {
 			return unreported
 		}
 		select {
@@ -70,10 +71,8 @@ func (t *term) awaitReports(ctx context.Context, id volume.ID) (unreported []str
 	}
 }
 
-// lookupEntry returns what this term knows about a volume: its entry in the catalog, or else the one made from
-// the reports on a foreign volume. It returns the zero entry if it knows neither. certain means that no other
-// leader can know better. For a foreign volume, that holds only while no other leader can have been elected
-// and adopted it.
+// lookupEntry returns what this term knows about a volume: its entry in the catalog, or else the one made from the
+// reports on a foreign volume, or else the zero entry. certain means that no other leader can know better.
 func (t *term) lookupEntry(id volume.ID) (e volume.Entry, certain bool) {
 	cat, _ := t.opt.Log.Catalog()
 	if e, ok := cat.Volume(id); ok {
@@ -82,6 +81,10 @@ func (t *term) lookupEntry(id volume.ID) (e volume.Entry, certain bool) {
 	if cat.Deleted(id) {
 		return volume.Entry{}, true
 	}
-	e, ok := t.topo.Foreign(id)
-	return e, ok && time.Since(t.opt.LastLedAt()) < leaseValidity
+	e, isForeign := t.topo.Foreign(id)
+	if !isForeign {
+		return e, false
+	}
+	isOnlyLeader := time.Since(t.opt.LastLedAt()) < leaseValidity // so no other leader can have adopted the volume
+	return e, isOnlyLeader
 }

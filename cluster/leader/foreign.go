@@ -107,26 +107,30 @@ func (u *unmarkRequests) ordersFor(topo *topology.Map, node volume.NodeID, now t
 }
 
 // splitForeign divides the volumes that an operator wants read-only, or with undo writable, into foreign ones
-// and the rest. Foreign volumes are read-only already. They become writable only by adoption, so undo fails
-// for one that cannot be adopted.
+// and the rest. A foreign volume becomes writable only by adoption, so undo fails for one that cannot be adopted.
 func (a *adopter) splitForeign(ids []volume.ID, undo bool) (foreign, rest []volume.ID, err error) {
 	cat, _ := a.opt.Log.Catalog()
 	all := a.foreignByID(cat)
 	var refused []error
 	for _, id := range ids {
-		f, ok := all[id]
-		// A mark is no obstacle, since undo removes it.
-		adoptable := func(c placement.Copy) bool { return c.Report.Marked || c.Report.Adoptable }
-		switch {
-		case !ok:
+		switch f, isForeign := all[id]; {
+		case !isForeign:
 			rest = append(rest, id)
-		case undo && (a.opt.Placement.NoAdopt || f.Refused || !slices.ContainsFunc(f.Copies, adoptable)):
+		case undo && !a.canAdoptUnmarked(f):
 			refused = append(refused, fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, id, f.Why))
 		default:
 			foreign = append(foreign, id)
 		}
 	}
 	return foreign, rest, errors.Join(refused...)
+}
+
+// canAdoptUnmarked reports whether f could be adopted once SeaweedFS's read-only mark is removed from its copies.
+func (a *adopter) canAdoptUnmarked(f placement.NotAdopted) bool {
+	if a.opt.Placement.NoAdopt || f.Refused {
+		return false
+	}
+	return slices.ContainsFunc(f.Copies, func(c placement.Copy) bool { return c.Report.Marked || c.Report.Adoptable })
 }
 
 // explainForeignReadOnly reports how far the change of a foreign volume to read-only or writable has

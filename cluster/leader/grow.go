@@ -73,10 +73,13 @@ type growResult struct {
 	err error
 }
 
-// Grow creates volumes and returns once they are open. If req names a Count, it begins only if
-// that many fit, and stops when a holder fails or ctx ends. Otherwise it waits for one, which
-// may have been there already, and returns none if the collection is deleted meanwhile. Errors are
-// volume.ErrUnsatisfiable and volume.ErrNoSpace, which say what is missing, and volume.ErrUnavailable.
+// Grow creates volumes, and returns their entries once they are open.
+//
+// A request with a Count gets that many. It begins only if all of them fit, and stops when a holder fails or ctx ends.
+// A request without a Count needs one open volume, and may get one that exists already. It gets none if its collection
+// is deleted meanwhile.
+//
+// Errors are volume.ErrUnsatisfiable and volume.ErrNoSpace, which say what is missing, and volume.ErrUnavailable.
 func (l *Leader) Grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
@@ -120,9 +123,10 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 			err = fmt.Errorf("grow volumes: %w: some were deleted meanwhile", volume.ErrUnavailable)
 		}
 		if err != nil {
-			// After a change of leader the request may go on, so it has not stopped.
-			if es, _ := t.volumesCreatedFor(req); len(es) > 0 && !errors.Is(err, volume.ErrNotLeader) {
-				err = fmt.Errorf("%w; stopped after creating %d of %d", err, len(es), req.Count)
+			created, _ := t.volumesCreatedFor(req)
+			goesOnAtNextLeader := errors.Is(err, volume.ErrNotLeader)
+			if len(created) > 0 && !goesOnAtNextLeader {
+				err = fmt.Errorf("%w; stopped after creating %d of %d", err, len(created), req.Count)
 			}
 			return nil, err
 		}
@@ -147,7 +151,8 @@ func (t *term) growOnce(ctx context.Context, g pendingGrow) ([]*volume.Entry, er
 			t.shortages.end(place{g.Spec, g.ThreeCopies})
 			return t.awaitOpen(ctx, g.GrowRequest, ids)
 		}
-		if last != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) { // the earlier error has the reason
+		ranOutOfTime := ctx.Err() != nil && errors.Is(err, ctx.Err())
+		if ranOutOfTime && last != nil { // the earlier error says why the request had to wait
 			return nil, last
 		}
 		last = err
@@ -179,17 +184,17 @@ func (t *term) refuseGrow(g pendingGrow, err error) error {
 	return err
 }
 
-// worthRetrying reports whether a request for volumes, begun at began, may have failed only because volume
-// servers have not shown up yet. That is assumed in the first startupGrace of the term, and in that of the
-// request while some server has not reported.
-func (t *term) worthRetrying(err error, began time.Time) bool {
+// worthRetrying reports whether a request for volumes may have failed with err only because volume servers have not
+// shown up yet. That is assumed while the term is younger than startupGrace. Later it is assumed only while some server
+// has not reported, and the request itself is that young.
+func (t *term) worthRetrying(err error, requestBegan time.Time) bool {
 	if !volume.IsAny(err, volume.ErrUnsatisfiable, volume.ErrNoSpace, placement.ErrAway) {
 		return false
 	}
 	if time.Since(t.began) < startupGrace {
 		return true
 	}
-	return !t.topo.AllReported() && time.Since(began) < startupGrace
+	return !t.topo.AllReported() && time.Since(requestBegan) < startupGrace
 }
 
 // submitGrow queues a request for volumes, and waits for the ids of the volumes that serve it. The leader's planning
@@ -210,10 +215,8 @@ func (t *term) submitGrow(ctx context.Context, req pendingGrow) ([]volume.ID, er
 	}
 }
 
-// serveGrow returns the volumes for one request, in the round loop. A request with a Count gets its next batch. Any
-// other is content with volumes that are writable or being created. If there are none, serveGrow creates one, unless
-// new volumes of that spec have just failed. If no node has room, the error tells the caller whether to wait: empty
-// volumes are being deleted to free slots, or space is about to be reclaimed.
+// serveGrow returns the volumes for one request, and creates them if need be. A request with a Count gets its next
+// batch. Any other comes from an upload, which is content with one volume. Only the round loop calls it.
 func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error) {
 	t.growLock <- struct{}{}
 	defer func() { <-t.growLock }()
@@ -228,9 +231,16 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	if req.Count > 0 {
 		return t.growNextBatch(view, req)
 	}
-	someLag := false
+	return t.volumesForUpload(view, req)
+}
+
+// volumesForUpload returns volumes that are writable or being created. If there are none, it creates one, unless new
+// volumes of that spec have just failed. If no node has room, the error tells the caller whether to wait: empty volumes
+// are being deleted to free slots, or space is about to be reclaimed. The caller holds growLock.
+func (t *term) volumesForUpload(view placement.View, req GrowRequest) ([]volume.ID, error) {
+	someNodeLags := false
 	if req.TwoCopies {
-		view, someLag = placement.WithoutLagging(view, req)
+		view, someNodeLags = placement.WithoutLagging(view, req)
 	}
 	if es := placement.WritableVolumes(view, req); len(es) > 0 {
 		return idsOf(es), nil
@@ -246,7 +256,7 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	}
 	const count = 1 // the caller waits for it; growAhead creates more if they are needed
 	ids, err := t.createVolumes(view, req, count, placement.PlaceVolumes)
-	if someLag && volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace) {
+	if someNodeLags && volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace) {
 		return nil, errLagging
 	}
 	if err != nil {
@@ -323,30 +333,38 @@ func newVolumeOn(nodes []volume.NodeID, spec volume.Spec) catalog.NewVolume {
 // creates. So any leader can find in the catalog which volumes the request already has. The ids are as random
 // as the token.
 func copyIDForToken(token uint64, i int) volume.CopyID {
-	sum := sha256.Sum256(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, token), uint64(i)))
+	seed := binary.BigEndian.AppendUint64(nil, token)
+	seed = binary.BigEndian.AppendUint64(seed, uint64(i))
+	sum := sha256.Sum256(seed)
 	return volume.CopyID(binary.BigEndian.Uint64(sum[:]))
 }
 
-// volumesCreatedFor lists the volumes that this leader, or an earlier one, has made for a request, and the copy
-// ids that are left for the others. It knows them by their first copies, whose ids are derived from the request's
-// token.
-func (t *term) volumesCreatedFor(req GrowRequest) (es []*volume.Entry, unusedIDs []volume.CopyID) {
-	unused := map[volume.CopyID]bool{}
+// volumesCreatedFor lists the volumes that this leader, or an earlier one, has created for a request. It recognizes
+// them by their first copies, whose ids are derived from the request's token. unusedIDs are the derived ids that are
+// left for the volumes still to create.
+func (t *term) volumesCreatedFor(req GrowRequest) (created []*volume.Entry, unusedIDs []volume.CopyID) {
+	var derivedIDs []volume.CopyID
+	isUnused := map[volume.CopyID]bool{}
 	for i := range min(req.Count, maxGrowCount) {
 		id := copyIDForToken(req.Token, i)
-		unusedIDs = append(unusedIDs, id)
-		unused[id] = true
+		derivedIDs = append(derivedIDs, id)
+		isUnused[id] = true
 	}
 	cat, _ := t.opt.Log.Catalog()
 	for _, e := range cat.Volumes() {
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
-			if unused[h.Copy] {
-				es = append(es, e)
-				unused[h.Copy] = false
+			if isUnused[h.Copy] {
+				created = append(created, e)
+				delete(isUnused, h.Copy)
 			}
 		}
 	}
-	return es, slices.DeleteFunc(unusedIDs, func(id volume.CopyID) bool { return !unused[id] })
+	for _, id := range derivedIDs {
+		if isUnused[id] {
+			unusedIDs = append(unusedIDs, id)
+		}
+	}
+	return created, unusedIDs
 }
 
 // growNextBatch serves a request with a Count, and returns all volumes that it has so far. If more are needed
@@ -378,23 +396,17 @@ func (t *term) growNextBatch(view placement.View, req GrowRequest) ([]volume.ID,
 func (t *term) awaitOpen(ctx context.Context, req GrowRequest, ids []volume.ID) ([]*volume.Entry, error) {
 	for {
 		cat, changed := t.opt.Log.Catalog()
-		var open []*volume.Entry
-		pending := 0
-		for _, id := range ids {
-			switch e, ok := cat.Volume(id); {
-			case ok && e.State == volume.StateNew:
-				pending++
-			case ok:
-				open = append(open, e)
-			}
-		}
-		switch {
-		case pending == 0 && req.Count > 0 && len(open) < len(ids):
+		open, pending := findOpen(cat, ids)
+		abandoned := len(ids) - len(open) - pending
+		switch allAreSettled := pending == 0; {
+		case allAreSettled && req.Count > 0 && abandoned > 0:
 			return nil, fmt.Errorf(
 				"grow volumes: %w: %d of %d were abandoned because a holder could not create its copy",
-				volume.ErrUnavailable, len(ids)-len(open), req.Count)
-		case pending == 0, req.WantsAny() && len(open) > 0:
-			return slices.Clip(open), nil
+				volume.ErrUnavailable, abandoned, req.Count)
+		case allAreSettled:
+			return open, nil
+		case req.WantsAny() && len(open) > 0:
+			return open, nil
 		}
 		select {
 		case <-changed:
@@ -407,21 +419,37 @@ func (t *term) awaitOpen(ctx context.Context, req GrowRequest, ids []volume.ID) 
 	}
 }
 
+// findOpen returns the entries of those new volumes that have opened, and counts those that are still being created.
+// The rest were abandoned.
+func findOpen(cat *catalog.Catalog, ids []volume.ID) (open []*volume.Entry, pending int) {
+	for _, id := range ids {
+		switch e, exists := cat.Volume(id); {
+		case !exists:
+		case e.State == volume.StateNew:
+			pending++
+		default:
+			open = append(open, e)
+		}
+	}
+	return slices.Clip(open), pending
+}
+
 // growAhead creates volumes before uploads need them, for one spec in each round. It reports whether some may
-// be left to create. It reads the catalog again under the lock, because volumes that were created with an
-// outdated replication would keep it.
+// be left to create.
 func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Time) (more bool) {
 	if now.Sub(t.slotsFreedAt) < freedSlotsReservedFor { // they would take the slots that were freed for a waiting request
 		return true
 	}
 	t.growLock <- struct{}{}
 	defer func() { <-t.growLock }()
+	// A replication may have changed before the lock was taken, and new volumes would keep the outdated one.
 	if newer, _ := t.opt.Log.Catalog(); newer != cat {
 		view = t.agenda.View(newer, now)
 	}
 	requests := placement.PlanGrowth(view, t.currentSettings())
 	for _, req := range requests {
-		if now.Sub(t.grownAt[req.Spec]) < minGrowBackoff || t.checkGrowBackoff(req.Spec, now) != nil {
+		wasJustTried := now.Sub(t.grownAt[req.Spec]) < minGrowBackoff
+		if wasJustTried || t.checkGrowBackoff(req.Spec, now) != nil {
 			continue
 		}
 		t.grownAt[req.Spec] = now
@@ -439,12 +467,13 @@ func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Tim
 func (t *term) noteAbandonedVolumes(steps []placement.Step, cat *catalog.Catalog, now time.Time) {
 	maps.DeleteFunc(t.growBackoff, func(_ volume.Spec, a backoff) bool { return a.expired(now) })
 	for _, s := range steps {
-		e, ok := cat.Volume(s.Volume)
-		if !ok || !s.Delete() || e.State != volume.StateNew || e.Restoring != nil {
+		e, exists := cat.Volume(s.Volume)
+		isBeingGrown := exists && e.State == volume.StateNew && e.Restoring == nil
+		if !isBeingGrown || !s.Delete() {
 			continue
 		}
-		if a := t.growBackoff[e.Spec]; a.FailedAt != now { // once a round, however many are abandoned
-			t.growBackoff[e.Spec] = a.next(now, minGrowBackoff, maxGrowBackoff, s.Reason)
+		if last := t.growBackoff[e.Spec]; last.FailedAt != now { // once a round, however many are abandoned
+			t.growBackoff[e.Spec] = last.next(now, minGrowBackoff, maxGrowBackoff, s.Reason)
 		}
 	}
 }

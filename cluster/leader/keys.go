@@ -39,25 +39,42 @@ func (k *keyBlocks) grant(ctx context.Context, count uint64) (catalog.Block, err
 }
 
 // highestUngranted returns the highest file key in the copies that the catalog had not granted when it was written; 0
-// if there is none. Such a key shows that the masters have lost decisions, and could give it out a second time. It is
-// at or above the ceiling of all grants, or was written before this leader granted its block. Only volumes that get new
-// file ids count, so foreign and adopted ones do not. Nor do keys above LastRaisingKey, which the ceiling never skips.
+// if there is none. Such a key shows that the masters have lost decisions, and could give it out a second time.
 func (k *keyBlocks) highestUngranted(copies []volume.CopyReport) (highest volume.Key) {
 	cat, _ := k.log.Catalog()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, c := range copies {
-		writtenBeforeGrant := k.hasGrantedLocked() && c.MaxKey >= k.first && c.Modified.Before(k.firstAt)
-		ungranted := c.MaxKey >= cat.Ceiling() || writtenBeforeGrant
-		if !ungranted || c.IsForeign() || c.MaxKey > catalog.LastRaisingKey {
+	for i := range copies {
+		c := &copies[i]
+		if c.MaxKey > catalog.LastRaisingKey { // the ceiling never skips such a key
 			continue
 		}
-		e, ok := cat.Volume(c.Volume)
-		if getsNewIDs := ok && !e.Adopted() && (e.Restoring == nil || !e.Restoring.Adopted); getsNewIDs {
+		if k.hasUngrantedKeyLocked(c, cat) && getsNewFileIDs(c, cat) {
 			highest = max(highest, c.MaxKey)
 		}
 	}
 	return highest
+}
+
+// hasUngrantedKeyLocked reports whether the highest key of the copy c is above all grants, or was written before this
+// leader granted it.
+func (k *keyBlocks) hasUngrantedKeyLocked(c *volume.CopyReport, cat *catalog.Catalog) bool {
+	if c.MaxKey >= cat.Ceiling() {
+		return true
+	}
+	isGrantedByThisLeader := k.hasGrantedLocked() && c.MaxKey >= k.first
+	return isGrantedByThisLeader && c.Modified.Before(k.firstAt)
+}
+
+// getsNewFileIDs reports whether the masters give out file ids for the volume of the copy c. They do not for volumes
+// that came from SeaweedFS, be they foreign, adopted, or restored from a backup of an adopted one.
+func getsNewFileIDs(c *volume.CopyReport, cat *catalog.Catalog) bool {
+	e, exists := cat.Volume(c.Volume)
+	if !exists || c.IsForeign() {
+		return false
+	}
+	restoresAdopted := e.Restoring != nil && e.Restoring.Adopted
+	return !e.Adopted() && !restoresAdopted
 }
 
 // hasGrantedLocked reports whether a block was granted since the term began or the ceiling jumped.

@@ -43,9 +43,9 @@ func (p *prober) probeSilent(cat *catalog.Catalog) {
 	}
 }
 
-// probe dials a node in the background, to see whether its process is there, unless a probe of
-// it is under way. The channel is closed when the outcome is noted; it is nil if the node
-// cannot be probed.
+// probe dials a node in the background, to see whether its process is there. If a probe of that node is under way, it
+// starts no second one. The returned channel is closed once the outcome is noted. It is nil if the node has no known
+// address, or the term is over.
 func (p *prober) probe(n cluster.Node) (done chan struct{}) {
 	if n.Internal == "" {
 		return nil
@@ -72,20 +72,21 @@ func (p *prober) probe(n cluster.Node) (done chan struct{}) {
 	return done
 }
 
-// noteProbe records in the topology the outcome err of a probe. It wakes the round loop if that has something
-// to do now.
+// noteProbe records in the topology the outcome err of a probe. It wakes the round loop if a round has to act on it.
 func (p *prober) noteProbe(id volume.NodeID, began time.Time, err error) {
-	changed := false
+	needsRound := false
 	switch {
 	case err == nil:
 		p.topo.NoteProbeAccepted(id, time.Now())
 	case errors.Is(err, syscall.ECONNREFUSED): // the host answers, but the process is gone
-		changed = p.topo.NoteProbeRefused(id, began)
-	case p.ctx.Err() == nil: // no answer, and not because the term has ended
+		needsRound = p.topo.NoteProbeRefused(id, began)
+	case p.ctx.Err() != nil: // the end of the term has cut the probe short
+	default: // the node did not answer
+		changed := p.topo.NoteProbeMissed(id)
 		// A node that still has its heartbeat must be probed again by a round, and rounds may have stopped.
-		changed = p.topo.NoteProbeMissed(id) || p.topo.HasStream(id)
+		needsRound = changed || p.topo.HasStream(id)
 	}
-	if changed {
+	if needsRound {
 		p.observed.Raise()
 	}
 }

@@ -27,10 +27,9 @@ func (t *term) propagateDecisions(ctx context.Context) (away []string) {
 // removalPropagationTimeout is propagationTimeout for the removal of a copy: a write waits meanwhile.
 const removalPropagationTimeout = 150 * time.Millisecond
 
-// propagateRemoval handles a change of a volume's entry from before to after that takes copies out of the in-sync
-// set. Such a copy misses the write that waits for this change, and may go on serving the old file. So the masters
-// and volume servers are told at once, and stop sending clients there. This is best effort: the wait for their
-// confirmation is short, and leaves out the nodes of the removed copies, which may be cut off.
+// propagateRemoval tells all nodes at once if a change of an entry, from before to after, has taken copies out of sync.
+// Those copies miss the next write, so clients must no longer be sent to them. This is best effort, because that write
+// is waiting: the wait for confirmations is short, and leaves out the removed nodes, which may be cut off.
 func (t *term) propagateRemoval(ctx context.Context, before, after *volume.Entry) {
 	var removed []volume.NodeID
 	for _, h := range before.InSync {

@@ -52,21 +52,20 @@ func (l *Leader) HandleRequest(ctx context.Context, req volume.Request) (volume.
 			return *e, err
 		}
 		next, err := t.batcher.proposeChange(cluster.WithReason(ctx, requestReason(req)), ch)
-		if req.Kind == volume.RequestLead || req.Kind == volume.RequestMerged {
-			// the volume may have lost blobs, so S3 must check its objects
-			t.s3Doubts.note(e)
+		if mayLoseBlobs := req.Kind == volume.RequestLead || req.Kind == volume.RequestMerged; mayLoseBlobs {
+			t.s3Doubts.note(e) // S3 must check its objects
 		}
-		switch {
-		case err == nil:
-			t.log.Info("request of a copy granted",
-				"ask", req.Kind, "volume", req.Volume, "peer", req.From.Node, "epoch", next.Epoch, "failed", req.Failed)
-			t.countRepairs(e, next)
-			t.propagateRemoval(ctx, e, next)
-			return *next, nil
-		case errors.Is(err, volume.ErrStale):
+		if errors.Is(err, volume.ErrStale) {
 			continue // another change came first; GrantRequest refuses if that began a new epoch
 		}
-		return t.currentEntryWith(req.Volume, err)
+		if err != nil {
+			return t.currentEntryWith(req.Volume, err)
+		}
+		t.log.Info("request of a copy granted",
+			"ask", req.Kind, "volume", req.Volume, "peer", req.From.Node, "epoch", next.Epoch, "failed", req.Failed)
+		t.countRepairs(e, next)
+		t.propagateRemoval(ctx, e, next)
+		return *next, nil
 	}
 }
 

@@ -23,6 +23,16 @@ func (d *s3Doubts) note(e *volume.Entry) {
 	}
 }
 
+// noteCutTails counts an event for each volume of S3 whose log was cut off, unless another copy may still bring the
+// records back.
+func (d *s3Doubts) noteCutTails(cat *catalog.Catalog, tails []volume.CutTail) {
+	for _, tail := range tails {
+		if e, ok := cat.Volume(tail.Volume); ok && !tail.Awaited {
+			d.note(e)
+		}
+	}
+}
+
 // noteReturn counts an event for each volume of S3 whose only copy in sync is on a node that has just
 // connected. That node may have been restored from a snapshot, and no other copy would notice.
 func (d *s3Doubts) noteReturn(cat *catalog.Catalog, node volume.NodeID) {

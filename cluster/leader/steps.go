@@ -16,8 +16,8 @@ import (
 // proposeSteps proposes steps in as few commands as they fit in: first the deletions of
 // volumes, then the changes. It gives new copies their ids.
 func (t *term) proposeSteps(steps []placement.Step) {
-	var deleted, forgotten []volume.ID
-	var whyDeleted string // of the last one; it stands for all in the log
+	deleted, forgotten := catalog.Delete{}, catalog.Delete{Forget: true}
+	var whyDeleted string // the log has only the reason of the last deletion
 	var changes []placement.Step
 	for _, s := range steps {
 		switch {
@@ -25,14 +25,14 @@ func (t *term) proposeSteps(steps []placement.Step) {
 			assignCopyIDs(&s.Change.Next)
 			changes = append(changes, s)
 		case s.Forget:
-			forgotten = append(forgotten, s.Volume)
+			forgotten.Volumes = append(forgotten.Volumes, s.Volume)
 			whyDeleted = s.Reason
 		default:
-			deleted = append(deleted, s.Volume)
+			deleted.Volumes = append(deleted.Volumes, s.Volume)
 			whyDeleted = s.Reason
 		}
 	}
-	for _, d := range []catalog.Delete{{Volumes: deleted}, {Volumes: forgotten, Forget: true}} {
+	for _, d := range []catalog.Delete{deleted, forgotten} {
 		if err := t.proposeDeletion(d, whyDeleted); err != nil {
 			t.logProposalError("delete volumes", err)
 			return

@@ -20,27 +20,28 @@ const placePatience = 2 * time.Second
 var errLagging = fmt.Errorf("%w: the node that could take a second copy is catching up", volume.ErrUnavailable)
 
 // refuseTwoCopies returns the answer to a request for two copies whose attempt has failed with err, or nil if the
-// request should wait. If no node can take the second copy, the answer is never volume.ErrUnavailable, which masters
-// would retry.
+// request should wait. It waits only for a cause that may soon pass, and for placePatience at most.
 func (t *term) refuseTwoCopies(wanted place, err error) error {
 	isTemporary := volume.IsAny(err, errLagging, errGrowBackoff, errFreeingSlots, volume.ErrRoomComing)
-	if !isTemporary && !volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable) {
-		return err // the cause is not a lack of nodes or of space
+	lacksPlace := isTemporary || volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable)
+	if !lacksPlace {
+		return err
 	}
 	awaitsReports := time.Since(t.began) < startupGrace && !t.topo.AllReported()
+	maySoonPass := isTemporary || awaitsReports
 	switch {
-	case (isTemporary || awaitsReports) && t.shortages.age(wanted, time.Now()) < placePatience:
+	case maySoonPass && t.shortages.age(wanted, time.Now()) < placePatience:
 		return nil
 	case !t.topo.AllReported() && t.provesDeposed(): // the missing nodes may report to a new leader
 		return &cluster.NotLeaderError{}
-	case errors.Is(err, volume.ErrUnavailable):
+	case errors.Is(err, volume.ErrUnavailable): // masters would retry this error, so it is replaced
 		return fmt.Errorf("%w now: %v", volume.ErrUnsatisfiable, err)
 	}
 	return err
 }
 
-// provesDeposed asks the other masters whether this one still leads, and reports whether it does not.
-// It waits for placePatience at most.
+// provesDeposed reports whether this master has certainly lost the lead. It asks the other masters, and waits for
+// placePatience at most.
 func (t *term) provesDeposed() bool {
 	ctx, cancel := context.WithTimeout(t.ctx, placePatience)
 	defer cancel()

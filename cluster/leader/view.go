@@ -340,7 +340,7 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	case e.Fork != nil && usable > 0: // forkProblems reports it
 		return cluster.ViewProblem{}, false
 	case e.State == volume.StateNew && e.Adopted():
-		return adoptionProblem(vol)
+		return adoptionProblem(vol), true
 	case e.State == volume.StateNew:
 		return cluster.ViewProblem{}, false
 	case usable == 0:
