@@ -30,7 +30,8 @@ func (t *term) handleInventory(ctx context.Context, q cluster.InventoryQuery) (c
 	inv, cat := t.inventoryPage(q)
 	for {
 		newer, _ := t.opt.Log.Catalog()
-		if newer.MaxVolume() == cat.MaxVolume() && len(newer.Volumes()) == len(cat.Volumes()) {
+		noneWasAdded := newer.MaxVolume() == cat.MaxVolume() && len(newer.Volumes()) == len(cat.Volumes())
+		if noneWasAdded {
 			break
 		}
 		if ctx.Err() != nil {
@@ -48,9 +49,14 @@ func (t *term) handleInventory(ctx context.Context, q cluster.InventoryQuery) (c
 // awaitAllReports waits a moment for all volume servers to report their volumes. It does not wait once the term is
 // older than startupGrace.
 func (t *term) awaitAllReports(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, min(unreportedTimeout, startupGrace-time.Since(t.began)))
+	graceLeft := startupGrace - time.Since(t.began)
+	ctx, cancel := context.WithTimeout(ctx, min(unreportedTimeout, graceLeft))
 	defer cancel()
-	for observed := t.observed.Wait(); ctx.Err() == nil && !t.topo.AllReported(); observed = t.observed.Wait() {
+	for {
+		observed := t.observed.Wait()
+		if ctx.Err() != nil || t.topo.AllReported() {
+			return
+		}
 		select {
 		case <-observed:
 		case <-ctx.Done():
@@ -121,16 +127,21 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 	return inv, cat
 }
 
-// whyTakeoverIsAwaited says what an inventory may lack until weedd takeover has run; "" for nothing. unknown are the
-// volumes that weedd has made, under numbers that the catalog never used.
+// whyTakeoverIsAwaited says which volumes an inventory may lack until weedd takeover has run; "" for none. unknown are
+// the volumes that weedd has made, under numbers that the catalog never used.
 func whyTakeoverIsAwaited(cat *catalog.Catalog, members []cluster.Node, unknown []volume.ID) string {
-	switch {
-	case len(serversOfLostClusters(cat, members)) > 0: // this cluster may have used their numbers again
+	// Their volumes need not be among the unknown ones, because this cluster may have used the same numbers.
+	if len(serversOfLostClusters(cat, members)) > 0 {
 		return "volume servers of an earlier cluster wait for weedd takeover"
-	case len(unknown) == 0:
-	case cat.Unused() || cat.Inherited().BeganWithTakeover():
+	}
+	if len(unknown) == 0 {
+		return ""
+	}
+	if cat.Unused() || cat.Inherited().BeganWithTakeover() {
 		return "volumes of an earlier cluster wait for weedd takeover"
-	case slices.Min(unknown) <= cat.MaxVolume(): // the numbers have jumped, as they do after lost decisions (rule R3)
+	}
+	// A recovery after lost decisions skips volume numbers (rule R3).
+	if hasSkippedNumber := slices.Min(unknown) <= cat.MaxVolume(); hasSkippedNumber {
 		return "volumes that the masters may have forgotten wait for weedd takeover"
 	}
 	return ""
@@ -172,10 +183,12 @@ func spareNodes(h *cluster.HostDisks) []volume.NodeID {
 func (t *term) describeForBackup(cat *catalog.Catalog, id volume.ID, now time.Time) (cluster.InventoryVolume, bool) {
 	e, ok := cat.Volume(id)
 	switch {
-	case ok && e.Adopting(): // it is read from the nodes of its sources, which a view of its holders would lack
+	case ok && e.Adopting():
+		// The volume is still read from SeaweedFS's files. Their nodes need not be holders, so a second view has them.
 		_, vol := t.topo.VolumeView(cat, e, now)
-		view, _ := t.topo.VolumeView(cat, &volume.Entry{Volume: id, InSync: holdersOn(e.Readers())}, now)
-		return placement.InventoryOf(view.Nodes, &vol)
+		onReaders := &volume.Entry{Volume: id, InSync: holdersOn(e.Readers())}
+		readers, _ := t.topo.VolumeView(cat, onReaders, now)
+		return placement.InventoryOf(readers.Nodes, &vol)
 	case ok:
 		view, vol := t.topo.VolumeView(cat, e, now)
 		return placement.InventoryOf(view.Nodes, &vol)

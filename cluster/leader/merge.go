@@ -29,7 +29,7 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 			return out, err
 		}
 	}
-	for pending := m.Volumes; len(pending) > 0; cat, _ = t.opt.Log.Catalog() {
+	for pending := m.Volumes; len(pending) > 0; {
 		steps, err := placement.ResolveForks(t.topo.View(cat, time.Now()), pending, keep.ID)
 		if err != nil {
 			return out, fmt.Errorf("merge: %w", err)
@@ -53,6 +53,7 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 				out.Volumes = append(out.Volumes, cluster.Explanation{Entry: *e, Next: next, Why: s.Reason})
 			}
 		}
+		cat, _ = t.opt.Log.Catalog()
 	}
 	if !m.DryRun {
 		t.log.Warn("operator decided about copies that differ", "volumes", m.Volumes, "keep", keep.ID)
@@ -107,7 +108,8 @@ func waitingForksProblem(view placement.View, waiting []placement.Volume) cluste
 		e := vol.Entry
 		ids = append(ids, e.Volume)
 		arguments = append(arguments, e.Volume.String())
-		if !slices.ContainsFunc(view.Nodes, func(n placement.Node) bool { return n.ID == e.Primary && n.Alive }) {
+		isRunningPrimary := func(n placement.Node) bool { return n.ID == e.Primary && n.Alive }
+		if !slices.ContainsFunc(view.Nodes, isRunningPrimary) {
 			downPrimary = e.Primary
 		}
 	}

@@ -192,9 +192,11 @@ func (t *term) handleBalance(ctx context.Context, b cluster.Balance) (cluster.Ou
 	switch {
 	case b.DryRun:
 	case b.Pause > 0:
-		t.moves.pause(now.Add(time.Duration(min(b.Pause, maxPauseSeconds)) * time.Second))
+		pause := time.Duration(min(b.Pause, maxPauseSeconds)) * time.Second
+		t.moves.pause(now.Add(pause))
 	default:
-		if err := t.checkWayBack(ctx, moveVersion); err != nil && len(t.moves.status().Moves) > 0 {
+		err := t.checkWayBack(ctx, moveVersion)
+		if err != nil && len(t.moves.status().Moves) > 0 { // only a move would rule out the downgrade
 			return cluster.Outcome{}, err
 		}
 		if wasOff := t.moves.startManual(); wasOff {

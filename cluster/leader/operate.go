@@ -150,11 +150,11 @@ func (t *term) dispatchOperation(ctx context.Context, op cluster.Operation) (clu
 		volume.ErrBadRequest)
 }
 
-// checkWayBack refuses an operation that needs a protocol version which would rule out a downgrade, if its request has
-// the header Weedd-Keep-Way-Back. It is for operations whose commands are proposed with another context than ctx,
-// which carries that wish.
+// checkWayBack refuses an operation that needs a newer protocol version, if its request has the header
+// Weedd-Keep-Way-Back: using that version would rule out a downgrade. A proposal checks this by itself when it gets the
+// request's ctx. checkWayBack is for operations whose commands are proposed with another context.
 func (t *term) checkWayBack(ctx context.Context, needed uint8) error {
-	if t.opt.Log.Allows(needed) != nil { // nothing of that version is proposed yet
+	if t.opt.Log.Allows(needed) != nil { // an old master keeps that version from being used anyway
 		return nil
 	}
 	cat, _ := t.opt.Log.Catalog()
@@ -171,8 +171,8 @@ func (t *term) removeMaster(ctx context.Context, master string) error {
 	return err
 }
 
-// finalize records that this build's protocol version is in use. An older master is a refusal, since
-// no repetition helps.
+// finalize records that this build's protocol version is in use. If a master is too old for that, the error is
+// volume.ErrBadRequest, so that the caller does not retry.
 func (t *term) finalize(ctx context.Context) error {
 	if err := t.opt.Log.Allows(cluster.ProtocolVersion); err != nil {
 		return fmt.Errorf("%w: nothing was changed: finalizing %v", volume.ErrBadRequest, err)
@@ -209,7 +209,9 @@ func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcom
 // would look finished at once, and a mistyped undo would leave the drain running. An existing drain may be
 // undone even if its directory is gone.
 func checkDrainDir(n cluster.ViewNode, d cluster.Drain, cat *catalog.Catalog) error {
-	if d.Dir == "" || d.Undo && slices.Contains(cat.Drains(), catalog.Drain{Node: n.ID, Dir: d.Dir}) {
+	isWholeNode := d.Dir == ""
+	undoesExisting := d.Undo && slices.Contains(cat.Drains(), catalog.Drain{Node: n.ID, Dir: d.Dir})
+	if isWholeNode || undoesExisting {
 		return nil
 	}
 	var dirs []string
@@ -222,16 +224,16 @@ func checkDrainDir(n cluster.ViewNode, d cluster.Drain, cat *catalog.Catalog) er
 	return fmt.Errorf("%w: node %s has not reported a directory %s; it has %q", volume.ErrNotFound, n.ID, d.Dir, dirs)
 }
 
-// findNode finds the one volume server that an operator means by name. An id fits best, then a server's name, URL or
-// mount point, and last its public URL or its host. No match, or several equally good ones, are ErrNotFound. undo is
-// set when a drain is to be undone: the id of a drained node is then accepted even if that node is no longer known.
+// findNode finds the one volume server that an operator means by name, see nodesNamed. The error is ErrNotFound if none
+// fits, or several fit equally well. undo is set when a drain is to be undone: the id of a drained node is then
+// accepted even if that node is no longer known.
 func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (cluster.ViewNode, error) {
 	v := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: t.opt.Disks()}
 	matches := nodesNamed(&v, name)
 	if len(matches) == 1 {
 		return matches[0], nil
 	}
-	for _, d := range v.Disks.Faulty() { // one without copies may be known only from the labels
+	for _, d := range v.Disks.Faulty() { // a faulty disk that holds no copies may be missing from v.Nodes
 		if name == string(d.Node) || name == d.Path {
 			return cluster.ViewNode{ID: d.Node}, nil
 		}
@@ -248,7 +250,8 @@ func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (cluster.V
 		volume.ErrNotFound, what, name, strings.Join(known, ", "))
 }
 
-// nodesNamed returns the volume servers that fit name best, see findNode.
+// nodesNamed returns the volume servers that fit name best. An id fits best, then a server's name, URL or mount point,
+// and last its public URL or its host.
 func nodesNamed(v *cluster.View, name string) []cluster.ViewNode {
 	var byNameOrURL, byPublicURLOrHost []cluster.ViewNode
 	for _, n := range v.Nodes {
@@ -367,26 +370,33 @@ func (t *term) handleForget(ctx context.Context, f cluster.Forget) (out cluster.
 func (t *term) handleExplain(id volume.ID) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
 	view := t.topo.View(cat, time.Now())
-	e, ok := placement.Explain(view, t.currentSettings(), id)
-	if f, foreign := t.adopter.foreignByID(cat)[id]; !ok && foreign {
-		return cluster.Outcome{Volumes: []cluster.Explanation{explainForeign(f)}}, nil
-	}
+	e, inCatalog := placement.Explain(view, t.currentSettings(), id)
+	foreign, isForeign := t.adopter.foreignByID(cat)[id]
 	switch {
-	case !ok && cat.Deleted(id):
+	case inCatalog:
+	case isForeign:
+		return cluster.Outcome{Volumes: []cluster.Explanation{explainForeign(foreign)}}, nil
+	case cat.Deleted(id):
 		return cluster.Outcome{}, fmt.Errorf("%w: volume %d was deleted", volume.ErrNotFound, id)
-	case !ok:
+	default:
 		return cluster.Outcome{}, fmt.Errorf("%w: volume %d is not in the catalog", volume.ErrNotFound, id)
 	}
-	for _, why := range []string{describePlannedMove(t.moves.status(), id), t.whyNotConverted(view, id)} {
-		if why != "" { // the volume waits for something after all
-			isNothing := func(w string) bool { return w == placement.NothingToDo }
-			e.Waits = append(slices.DeleteFunc(e.Waits, isNothing), why)
-		}
-	}
+	addWait(&e, describePlannedMove(t.moves.status(), id))
+	addWait(&e, t.whyNotConverted(view, id))
 	if left := t.rebuilds.timeLeft(id, time.Now()); left > 0 {
 		e.Waits = append(e.Waits, fmt.Sprintf(
 			"one of its copies was rebuilt recently; the next rebuild starts in %v at the earliest",
 			left.Round(time.Second)))
 	}
 	return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
+}
+
+// addWait adds what a volume waits for to its explanation, which then no longer says that there is nothing to do. An
+// empty text changes nothing.
+func addWait(e *cluster.Explanation, what string) {
+	if what == "" {
+		return
+	}
+	e.Waits = slices.DeleteFunc(e.Waits, func(w string) bool { return w == placement.NothingToDo })
+	e.Waits = append(e.Waits, what)
 }

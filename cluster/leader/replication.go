@@ -18,7 +18,7 @@ func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cl
 		return cluster.Outcome{}, err
 	}
 	cat, _ := t.opt.Log.Catalog()
-	if r.Placement != nil || r.Undo {
+	if asksForChange := r.Placement != nil || r.Undo; asksForChange {
 		cmd := catalog.Replicate{Collection: r.Collection, Volumes: r.Volumes, Undo: r.Undo}
 		if r.Placement != nil {
 			cmd.Placement = *r.Placement
@@ -48,7 +48,8 @@ func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cl
 func (t *term) checkReplication(
 	cat *catalog.Catalog, cmd catalog.Replicate, r cluster.Replication,
 ) (*catalog.Catalog, error) {
-	if cmd.Undo && (r.Placement != nil || len(cmd.Volumes) > 0) {
+	hasArguments := r.Placement != nil || len(cmd.Volumes) > 0
+	if cmd.Undo && hasArguments {
 		return nil, fmt.Errorf(
 			"%w: undo applies only to new volumes of a collection; it accepts neither a replication nor volumes",
 			volume.ErrBadRequest)
@@ -57,28 +58,34 @@ func (t *term) checkReplication(
 	if res.Err != nil || cmd.Undo {
 		return next, res.Err
 	}
-	view := placement.View{Nodes: t.topo.View(cat, time.Now()).Nodes}
-	specs := map[volume.Spec]bool{}
-	if len(cmd.Volumes) == 0 { // the collection's future volumes
-		specs[volume.Spec{Collection: cmd.Collection, Placement: cmd.Placement}] = true
-	}
-	for _, e := range next.Volumes() {
-		if spec := e.Spec; r.Names(e) {
-			spec.TTL = volume.TTL{} // it plays no part in placement
-			specs[spec] = true
-		}
-	}
-	for spec := range specs {
-		if err := placement.CheckReplication(view, spec); err != nil {
+	onlyNodes := placement.View{Nodes: t.topo.View(cat, time.Now()).Nodes}
+	for spec := range specsAfterReplication(next, cmd, r) {
+		if err := placement.CheckReplication(onlyNodes, spec); err != nil {
 			return nil, err
 		}
 	}
 	return next, t.checkServerVersions()
 }
 
-// checkServerVersions returns nil if all volume servers in sight know that a volume may have
-// another replication than its super block says, and that copies may be leaving. Older
-// servers would make copies that cannot follow, and would not hand over their primaries.
+// specsAfterReplication returns the set of specs that the nodes must meet after the change cmd, which has led to the
+// catalog next: those of the volumes that the request r names, and for a whole collection that of its future volumes.
+func specsAfterReplication(next *catalog.Catalog, cmd catalog.Replicate, r cluster.Replication) map[volume.Spec]bool {
+	specs := map[volume.Spec]bool{}
+	if len(cmd.Volumes) == 0 {
+		specs[volume.Spec{Collection: cmd.Collection, Placement: cmd.Placement}] = true
+	}
+	for _, e := range next.Volumes() {
+		if r.Names(e) {
+			spec := e.Spec
+			spec.TTL = volume.TTL{} // it plays no part in placement
+			specs[spec] = true
+		}
+	}
+	return specs
+}
+
+// checkServerVersions fails if a volume server in sight is too old for moves and for changes of replication. Such a
+// server would make copies that cannot follow, and would not hand over its primaries.
 func (t *term) checkServerVersions() error {
 	members, _ := t.opt.Gossip.Watch()
 	for _, n := range members {

@@ -88,10 +88,14 @@ func (t *term) handleRestore(ctx context.Context, r cluster.Restore) (out cluste
 	}
 	r.Reuse = r.Reuse && t.opt.Log.Allows(catalog.ReuseVersion) == nil
 	request := placement.RestoreRequest{Restore: r, Usual: t.opt.DefaultReplication, Code: t.opt.Coding()}
-	if r.Reuse {
-		if request.Yielding, err = t.freeNumbers(ctx, r); err != nil {
-			return out, fmt.Errorf("restore: %w", err)
-		}
+	switch {
+	case r.Reuse && r.DryRun:
+		request.Yielding, err = findYielding(ctx, t.opt, r)
+	case r.Reuse:
+		err = t.freeNumbers(ctx, r)
+	}
+	if err != nil {
+		return out, fmt.Errorf("restore: %w", err)
 	}
 	err = t.withRestoreView(ctx, func(cat *catalog.Catalog, view placement.View) error {
 		request.Unheard = t.topo.Unreported(cat, time.Now()) // these nodes may have volumes that the view lacks
@@ -125,13 +129,15 @@ func checkRestore(r cluster.Restore) error {
 	for _, v := range r.Volumes {
 		_, badCollection := volume.ParseCollection(v.Spec.Collection)
 		disk, badDisk := volume.ParseDiskType(string(v.Spec.Disk))
+		lacksIdentity := v.Volume == 0 || v.Origin == ""
+		isMalformed := disk != v.Spec.Disk || v.Restoring.Log.End < catalog.MinLog
 		switch {
 		case badCollection != nil || badDisk != nil:
 			return fmt.Errorf("volume %d: %w", v.Volume, cmp.Or(badCollection, badDisk))
 		case volume.IsReserved(v.Spec.Collection): // rule N7
 			return fmt.Errorf("%w: volume %d holds objects of S3, which are restored by bucket and key",
 				volume.ErrBadRequest, v.Volume)
-		case v.Volume == 0, seen[v.Volume], v.Origin == "", disk != v.Spec.Disk, v.Restoring.Log.End < catalog.MinLog:
+		case seen[v.Volume] || lacksIdentity || isMalformed:
 			return fmt.Errorf("%w: volume %d is listed twice, or lacks its number, origin, disk type or log",
 				volume.ErrBadRequest, v.Volume)
 		}

@@ -20,11 +20,13 @@ const (
 	restoreStalled problemType = "restore-stalled"
 )
 
-// completesRestore reports whether r says that a volume has the whole log of its backup.
+// completesRestore reports whether r comes from the primary of a volume that is being restored, and says that the whole
+// log of the backup has arrived.
 func completesRestore(cat *catalog.Catalog, r volume.Report) bool {
 	return slices.ContainsFunc(r.Copies, func(c volume.CopyReport) bool {
-		e, ok := cat.Volume(c.Volume)
-		return ok && e.Restoring != nil && e.Primary == r.Node && c.Committed >= e.Restoring.Log.End
+		e, exists := cat.Volume(c.Volume)
+		isBeingRestored := exists && e.Restoring != nil
+		return isBeingRestored && e.Primary == r.Node && c.Committed >= e.Restoring.Log.End
 	})
 }
 
@@ -38,24 +40,33 @@ type restoreEnds struct {
 // restore. A client that has seen the end reads files at once, and a node that does not know of the end would
 // refuse them.
 func (r *restoreEnds) propagate(cat *catalog.Catalog, listed []cluster.InventoryVolume, tell func()) {
-	untold := map[volume.ID]volume.Epoch{}
+	if untold := r.findUntold(cat, listed); len(untold) > 0 {
+		tell()
+		r.noteTold(untold)
+	}
+}
+
+// findUntold returns the listed volumes whose restore has ended without the nodes being told, with the epoch of that
+// end.
+func (r *restoreEnds) findUntold(cat *catalog.Catalog, listed []cluster.InventoryVolume) map[volume.ID]volume.Epoch {
 	r.mu.Lock()
+	defer r.mu.Unlock()
+	untold := map[volume.ID]volume.Epoch{}
 	for _, v := range listed {
 		if id := v.Entry.Volume; v.Entry.Restoring == nil && cat.RestoredAt(id) != r.told[id] {
 			untold[id] = cat.RestoredAt(id)
 		}
 	}
-	r.mu.Unlock()
-	if len(untold) == 0 {
-		return
-	}
-	tell()
+	return untold
+}
+
+func (r *restoreEnds) noteTold(ends map[volume.ID]volume.Epoch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.told == nil {
 		r.told = map[volume.ID]volume.Epoch{}
 	}
-	maps.Copy(r.told, untold)
+	maps.Copy(r.told, ends)
 }
 
 // restoreMonitor notices a restore that stands still. It is safe for concurrent use.

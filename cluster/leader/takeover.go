@@ -25,8 +25,8 @@ func awaitsTakeover(cat *catalog.Catalog, view placement.View) bool {
 	return cat.Unused() && len(placement.UnknownCopies(view)) > 0
 }
 
-// checkMayGrow returns nil unless the first volumes of a cluster have to wait: for a takeover, or a
-// moment for the nodes that started with the masters to report what they have.
+// checkMayGrow refuses the first volumes of a new cluster while they could collide with volumes on the disks. That is
+// so while a takeover is awaited, and for a moment after the start, until the nodes have reported what they have.
 func (t *term) checkMayGrow(cat *catalog.Catalog, view placement.View) error {
 	switch {
 	case awaitsTakeover(cat, view):
@@ -65,19 +65,21 @@ type remains struct {
 // findRemains finds what lost clusters have left behind: the nodes with copies that the catalog
 // does not know, and the nodes of other clusters. A cluster that has a ready master is not
 // lost.
-func findRemains(cat *catalog.Catalog, view placement.View, members []cluster.Node) (e remains) {
-	ids := map[volume.ID]bool{}
+func findRemains(cat *catalog.Catalog, view placement.View, members []cluster.Node) remains {
+	var nodes []volume.NodeID
+	var clusters []string
+	volumes := map[volume.ID]bool{}
 	for _, s := range placement.UnknownCopies(view) {
-		ids[s.Report.Volume] = true
-		e.nodes = append(e.nodes, s.Node)
+		volumes[s.Report.Volume] = true
+		nodes = append(nodes, s.Node)
 	}
 	for _, n := range serversOfLostClusters(cat, members) {
-		e.nodes = append(e.nodes, n.ID)
-		e.clusters = append(e.clusters, n.ClusterID)
+		nodes = append(nodes, n.ID)
+		clusters = append(clusters, n.ClusterID)
 	}
-	slices.Sort(e.nodes)
-	slices.Sort(e.clusters)
-	return remains{nodes: slices.Compact(e.nodes), clusters: slices.Compact(e.clusters), volumes: len(ids)}
+	slices.Sort(nodes)
+	slices.Sort(clusters)
+	return remains{nodes: slices.Compact(nodes), clusters: slices.Compact(clusters), volumes: len(volumes)}
 }
 
 // serversOfLostClusters returns the running volume servers that belong to another cluster, which has no leader.
@@ -91,44 +93,47 @@ func serversOfLostClusters(cat *catalog.Catalog, members []cluster.Node) (server
 	return servers
 }
 
-// takeoverProblems reports volumes and nodes that wait for weedd takeover. It is an error if this cluster is new
-// or began with a takeover, because the volumes are then probably its own data. In a cluster with volumes of its
-// own it is a warning: they came with somebody's disk, unless they have this store's objects. No takeover is advised
-// while a master may have survived.
+// takeoverProblems reports the masters of earlier clusters, and the volumes and nodes that wait for weedd takeover. No
+// takeover is advised while a master may have survived.
 func takeoverProblems(
 	cat *catalog.Catalog, view placement.View, members []cluster.Node, shown *cluster.View,
 ) []cluster.ViewProblem {
-	e, ofMasters := findRemains(cat, view, members), earlierMasterProblems(cat, members)
+	leftBehind, ofMasters := findRemains(cat, view, members), earlierMasterProblems(cat, members)
 	hasSurvivor := hasProblem(ofMasters, masterSurvived)
-	if len(e.nodes) == 0 || hasSurvivor {
+	if len(leftBehind.nodes) == 0 || hasSurvivor {
 		return ofMasters
 	}
-	where := "node " + string(e.nodes[0])
-	if n := len(e.nodes) - 1; n > 0 {
+	p := remainsProblem(leftBehind, cat, view)
+	return append(ofMasters, adviseOnTakeover(p, cat, view, members, leftBehind, shown))
+}
+
+// remainsProblem describes what lost clusters have left behind on at least one node. It is an error if the volumes are
+// probably this cluster's own data: the cluster is new, or began with a takeover, or they have this store's objects.
+// Otherwise it is a warning, since they may have come with somebody's disk.
+func remainsProblem(leftBehind remains, cat *catalog.Catalog, view placement.View) cluster.ViewProblem {
+	where := "node " + string(leftBehind.nodes[0])
+	if n := len(leftBehind.nodes) - 1; n > 0 {
 		where += fmt.Sprintf(" and %d more", n)
 	}
 	isOfThisStore := func(s placement.Stray) bool { return cat.Metadata().HasCollection(s.Report.Spec.Collection) }
-	var p cluster.ViewProblem
 	switch {
-	case e.volumes == 0:
-		p = warnProblem(unknownCopy, "volume servers belong to cluster %s, which has no masters: %s",
-			strings.Join(e.clusters, " and "), where)
+	case leftBehind.volumes == 0:
+		return warnProblem(unknownCopy, "volume servers belong to cluster %s, which has no masters: %s",
+			strings.Join(leftBehind.clusters, " and "), where)
 	case cat.Unused():
-		p = errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; "+
-			"this cluster is new, and gives out no file ids until it has taken them over", where, e.volumes)
+		return errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; "+
+			"this cluster is new, and gives out no file ids until it has taken them over", where, leftBehind.volumes)
 	case cat.Inherited().BeganWithTakeover():
-		p = errorProblem(unknownCopy,
+		return errorProblem(unknownCopy,
 			"the disks of %s hold volumes of an earlier cluster that are not taken over yet, %d in all",
-			where, e.volumes)
+			where, leftBehind.volumes)
 	case slices.ContainsFunc(placement.UnknownCopies(view), isOfThisStore):
-		p = errorProblem(unknownCopy, "the disks of %s hold volumes of this store that the masters have forgotten, "+
-			"%d in all, so the latest objects may be missing", where, e.volumes)
-		p = withHeadline(p, "metadata may be lost")
-	default:
-		p = warnProblem(unknownCopy, "the disks of %s hold volumes that the masters do not know, %d in all: "+
-			"they come from another cluster, or the masters have lost their record of them", where, e.volumes)
+		p := errorProblem(unknownCopy, "the disks of %s hold volumes of this store that the masters have forgotten, "+
+			"%d in all, so the latest objects may be missing", where, leftBehind.volumes)
+		return withHeadline(p, "metadata may be lost")
 	}
-	return append(ofMasters, adviseOnTakeover(p, cat, view, members, e, shown))
+	return warnProblem(unknownCopy, "the disks of %s hold volumes that the masters do not know, %d in all: "+
+		"they come from another cluster, or the masters have lost their record of them", where, leftBehind.volumes)
 }
 
 // adviseOnTakeover adds advice to p, the problem that reports what a lost cluster has left behind. The advice is the
@@ -138,21 +143,28 @@ func adviseOnTakeover(
 	p cluster.ViewProblem, cat *catalog.Catalog, view placement.View, members []cluster.Node, leftBehind remains,
 	shown *cluster.View,
 ) cluster.ViewProblem {
-	plan := placement.PlanTakeover(view, placement.Lost{})
-	// the plan if the operator gave up every missing host
-	ifAllLost := placement.PlanTakeover(view, placement.Lost{Hosts: math.MaxInt})
-	switch err := checkNumberClash(cat, view, members, leftBehind); {
-	case err != nil:
+	if err := checkNumberClash(cat, view, members, leftBehind); err != nil {
 		return withFirstStep(p, "%v", err)
-	case len(leftBehind.clusters)+len(ifAllLost.Volumes)+len(ifAllLost.Waits) == 0: // the command would change nothing
-		// No cluster is to be joined, and no volume taken or awaited. So each of leftBehind.nodes has an unknown copy,
-		// and Left has a line for each such volume.
-		p.What += "; " + describeLeftCopy(view, leftBehind.nodes[0], ifAllLost.Left)
-		return withFirstStep(p, "bring back the missing disks, if there are any; "+
-			"or move the volume's files out of that directory, and restart weedd there")
-	case len(plan.Waits) > 0 && shown.IsOnlyDisks() && shown.AwaitsReports():
+	}
+	// This is the plan if the operator gave up every missing host.
+	ifAllLost := placement.PlanTakeover(view, placement.Lost{Hosts: math.MaxInt})
+	canTakeVolumes := len(ifAllLost.Volumes) > 0 || len(ifAllLost.Waits) > 0
+	if canTakeVolumes || len(leftBehind.clusters) > 0 {
+		return withTakeoverCommand(p, placement.PlanTakeover(view, placement.Lost{}), shown)
+	}
+	// The command would change nothing. So each of the nodes has an unknown copy, for which Left has a line.
+	p.What += "; " + describeLeftCopy(view, leftBehind.nodes[0], ifAllLost.Left)
+	return withFirstStep(p, "bring back the missing disks, if there are any; "+
+		"or move the volume's files out of that directory, and restart weedd there")
+}
+
+// withTakeoverCommand adds weedd takeover to p, with a first step if its plan has to wait or leaves files behind.
+func withTakeoverCommand(p cluster.ViewProblem, plan placement.Takeover, shown *cluster.View) cluster.ViewProblem {
+	waitsForOwnDisks := len(plan.Waits) > 0 && shown.IsOnlyDisks()
+	switch {
+	case waitsForOwnDisks && shown.AwaitsReports():
 		p = withFirstStep(p, "wait until all disks have reported their volumes, and see the status again")
-	case len(plan.Waits) > 0 && shown.IsOnlyDisks():
+	case waitsForOwnDisks:
 		p = withFirstStep(p, "bring back the missing disks, and see the status again; "+
 			"go on only if they are permanently lost (%s); "+
 			"in the command, the path of a new disk stands for the one that it has replaced", plan.Waits[0])
@@ -165,14 +177,16 @@ func adviseOnTakeover(
 	return withCommand(p, "", "weedd takeover")
 }
 
-// describeLeftCopy says why the first unknown copy on node cannot be taken over. The node must have one, and left a
-// line "volume N: reason" for it.
-func describeLeftCopy(view placement.View, node volume.NodeID, left []string) string {
+// describeLeftCopy says why the first unknown copy on node cannot be taken over. The node must have such a copy, and
+// reasons must have a line "volume N: reason" for it.
+func describeLeftCopy(view placement.View, node volume.NodeID, reasons []string) string {
 	unknown := placement.UnknownCopies(view)
-	s := unknown[slices.IndexFunc(unknown, func(s placement.Stray) bool { return s.Node == node })]
-	isAboutIt := func(why string) bool { return strings.HasPrefix(why, fmt.Sprintf("volume %d:", s.Report.Volume)) }
-	why := left[slices.IndexFunc(left, isAboutIt)]
-	return fmt.Sprintf("%s on node %s cannot be taken over (%s)", s.Path(), s.Node, why)
+	isOnNode := func(s placement.Stray) bool { return s.Node == node }
+	first := unknown[slices.IndexFunc(unknown, isOnNode)]
+	prefix := fmt.Sprintf("volume %d:", first.Report.Volume)
+	isAboutIt := func(reason string) bool { return strings.HasPrefix(reason, prefix) }
+	why := reasons[slices.IndexFunc(reasons, isAboutIt)]
+	return fmt.Sprintf("%s on node %s cannot be taken over (%s)", first.Path(), first.Node, why)
 }
 
 // lostDisks returns the argument of --without on a host with disks: those that are faulty, or have replaced another.
@@ -183,7 +197,8 @@ func lostDisks(host *cluster.HostDisks) string {
 			paths = append(paths, d.Path)
 		}
 	}
-	return cmp.Or(strings.Join(paths, ","), "removed-disk") // such a disk has no path, and any name stands for one
+	// If there is none, the lost disk was removed and has no path any more. Any name stands for such a disk.
+	return cmp.Or(strings.Join(paths, ","), "removed-disk")
 }
 
 // checkNumberClash returns an error if a node of a lost cluster has a volume whose number this cluster has used too.
@@ -214,19 +229,27 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 	return nil
 }
 
-// nodeOfLaterCluster finds a node that an entry names, and that has since joined another cluster. So the masters were
-// restored from before a takeover. No recovery helps them, because the nodes know far higher versions of the entries.
+// nodeOfLaterCluster finds a running node that holds copies by the catalog, but now belongs to another cluster. That
+// shows that these masters were restored from a snapshot which is older than a takeover of their volumes.
 func nodeOfLaterCluster(cat *catalog.Catalog, members []cluster.Node) (_ cluster.Node, found bool) {
-	if cat.Inherited().FirstKey != 0 { // this cluster has taken over itself, so the node may be the one that was restored
-		return cluster.Node{}, false
+	if hasTakenOver := cat.Inherited().FirstKey != 0; hasTakenOver {
+		return cluster.Node{}, false // the node may be what was restored, with the id of the earlier cluster
 	}
 	for _, n := range members {
-		namesIt := func(e *volume.Entry) bool { _, _, ok := e.Holder(n.ID); return ok }
-		if n.Alive && isOfOtherCluster(cat, n) && slices.ContainsFunc(cat.Volumes(), namesIt) {
+		hasJoinedAnother := n.Alive && isOfOtherCluster(cat, n)
+		if hasJoinedAnother && isHolder(cat, n.ID) {
 			return n, true
 		}
 	}
 	return cluster.Node{}, false
+}
+
+// isHolder reports whether some entry of the catalog names a copy on the node.
+func isHolder(cat *catalog.Catalog, node volume.NodeID) bool {
+	return slices.ContainsFunc(cat.Volumes(), func(e *volume.Entry) bool {
+		_, _, ok := e.Holder(node)
+		return ok
+	})
 }
 
 // isOfOtherCluster reports whether n belongs to a cluster that is neither this one nor one that it has taken over.
@@ -255,10 +278,7 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	disks := t.opt.Disks()
 	without := withNodesOfFaultyDisks(op.Without, disks)
 	names := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: disks}.Names()
-	for _, id := range leftBehind.nodes {
-		out.Servers = append(out.Servers, names.Of(id))
-	}
-	slices.Sort(out.Servers)
+	out.Servers = leftBehind.serverNames(names)
 	plan := placement.PlanTakeover(view, resolveLostHosts(without, view.Nodes))
 	cmd := catalog.Command{TakeOver: &catalog.TakeOver{
 		Clusters: leftBehind.clusters,
@@ -272,7 +292,7 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	plan.Waits = append(plan.Waits, leftBehind.whyNodesCannotJoin(members, cat.ClusterID(), cmd.Version())...)
 	out.Clusters = leftBehind.clusters
 	out.Waits, out.Left = firstLinesByName(plan.Waits, names), firstLinesByName(plan.Left, names)
-	if op.DryRun || out.Nothing() || len(out.Waits) > 0 {
+	if mustWait := len(out.Waits) > 0; mustWait || op.DryRun || out.Nothing() {
 		return cluster.Outcome{TakeOver: out}, nil
 	}
 	if err := decide(ctx, t.opt.Log, cmd); err != nil {
@@ -285,8 +305,18 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	return cluster.Outcome{TakeOver: out}, nil
 }
 
-// withNodesOfFaultyDisks returns names with the node of each faulty disk in the place of its path. The path of a
-// working disk stays: it fits no node, and so stands for its predecessor.
+// serverNames returns the sorted names of the nodes on which something was left behind.
+func (e remains) serverNames(names cluster.Names) (servers []string) {
+	for _, id := range e.nodes {
+		servers = append(servers, names.Of(id))
+	}
+	slices.Sort(servers)
+	return servers
+}
+
+// withNodesOfFaultyDisks translates the names that an operator has declared lost: the path of a faulty disk becomes the
+// id of its node. The path of a working disk is left as it is. It then fits no node, and so counts as the lost disk
+// that was at that path before.
 func withNodesOfFaultyDisks(names []string, disks *cluster.HostDisks) []string {
 	names = slices.Clone(names)
 	for _, d := range disks.Faulty() {
@@ -309,7 +339,7 @@ func countTaken(out *cluster.TakenOver, v placement.TakenVolume) {
 	}
 }
 
-// whyNodesCannotJoin says for each of the nodes of e that is up why it could not change to the cluster own now.
+// whyNodesCannotJoin lists what keeps the running nodes of e from changing over to this cluster, whose id is own.
 // version is the protocol version of the takeover.
 func (e remains) whyNodesCannotJoin(members []cluster.Node, own string, version uint8) (why []string) {
 	for _, n := range members {
@@ -320,7 +350,8 @@ func (e remains) whyNodesCannotJoin(members []cluster.Node, own string, version 
 			why = append(why, fmt.Sprintf("node %s runs an older version of weedd; upgrade it", n.ID))
 		}
 		// Gossip may not know yet that the other cluster's master is dead. Until then the node would stay there.
-		if n.ClusterID != "" && n.ClusterID != own && cluster.HasLeader(members, n.ClusterID) {
+		hasOtherClusterID := n.ClusterID != "" && n.ClusterID != own
+		if hasOtherClusterID && cluster.HasLeader(members, n.ClusterID) {
 			why = append(why, fmt.Sprintf("node %s belongs to cluster %s, which still seems to have a master",
 				n.ID, n.ClusterID))
 		}
@@ -330,7 +361,7 @@ func (e remains) whyNodesCannotJoin(members []cluster.Node, own string, version 
 
 // resolveLostHosts turns the names that an operator has declared lost (ids, URLs or hosts) into nodes. Hosts counts
 // these nodes, and one more for each name that fits no node, because the masters never meet a host that was lost
-// before they started. If a node that is down shares its URL with a running one, an address means only the former.
+// before they started.
 func resolveLostHosts(without []string, nodes []placement.Node) (lost placement.Lost) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(without))) {
 		known := false
@@ -351,16 +382,23 @@ func resolveLostHosts(without []string, nodes []placement.Node) (lost placement.
 	return lost
 }
 
-// meansNode reports whether an operator who declares name lost means n, of all the nodes.
+// meansNode reports whether name, which an operator has declared lost, means the node n. It does if it is the id of n.
+// It also does if it is the URL or the host of n, unless n runs at an address that one of nodes had before it went
+// down.
 func meansNode(name string, n placement.Node, nodes []placement.Node) bool {
-	host, _, _ := net.SplitHostPort(n.URL)
-	fits := name == string(n.ID) || name == n.URL || name == host
-	if name == "" || !fits {
+	if name == "" {
 		return false
 	}
-	hadAddress := func(o placement.Node) bool { return !o.Alive && !o.Replaced && o.URL == n.URL }
-	meansOneThatIsDown := n.Alive && name != string(n.ID) && slices.ContainsFunc(nodes, hadAddress)
-	return !meansOneThatIsDown
+	if name == string(n.ID) {
+		return true
+	}
+	host, _, _ := net.SplitHostPort(n.URL)
+	if name != n.URL && name != host {
+		return false
+	}
+	isDownAtSameURL := func(other placement.Node) bool { return !other.Alive && !other.Replaced && other.URL == n.URL }
+	meansEarlierOwner := n.Alive && slices.ContainsFunc(nodes, isDownAtSameURL)
+	return !meansEarlierOwner
 }
 
 // firstLinesByName returns the first maxTakeoverLines of texts, with node ids replaced by names, and a line that

@@ -113,7 +113,8 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	leaderIsNew := now.Sub(t.began) < t.opt.Warmup
 	t.s3Doubts.fillView(&v, troubled)
 	lostDecisions := t.lostDecisions.problems(&v, now)
-	if _, superseded := nodeOfLaterCluster(cat, members); superseded { // takeoverProblems has the advice that helps
+	if _, superseded := nodeOfLaterCluster(cat, members); superseded {
+		// No recovery helps, because the nodes know far higher versions of the entries. takeoverProblems has advice.
 		lostDecisions = nil
 	}
 	v.Problems = slices.Concat(

@@ -57,7 +57,8 @@ func (m *volatileState) handle(q cluster.MemoryRequest, now time.Time) (out clus
 		if m.locks[name].LockProof == q.Release.Had {
 			delete(m.locks, name)
 		}
-	case q.Vacuum != nil && q.Vacuum.ByPlugin: // ignored: weed admin asks this for its workers, which cannot compact
+	case q.Vacuum != nil && q.Vacuum.ByPlugin:
+		// Ignored: weed admin wants to leave compaction to its workers, but they cannot compact weedd's volumes.
 	case q.Vacuum != nil:
 		m.autoCompactionOff = q.Vacuum.Off
 	case q.Lock != nil:
@@ -71,8 +72,8 @@ func (m *volatileState) handle(q cluster.MemoryRequest, now time.Time) (out clus
 	return out, nil
 }
 
-// grantLease grants a lock if it is free or the caller already holds it. The same request may
-// come again when its response was lost.
+// grantLease grants a lock if it is free, or renews it if the caller holds it. A request that is repeated, because its
+// response was lost, changes nothing.
 func (m *volatileState) grantLease(l cluster.Lease, now time.Time) {
 	h, held := m.locks[l.Lock]
 	heldByOther := held && h.LockProof != l.Had
