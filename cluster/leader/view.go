@@ -70,105 +70,173 @@ func (t *term) findings() cluster.View {
 	return v
 }
 
-// render makes the view that weedd status shows for the query q, from the catalog and the reports as they are now.
-// It fills in the servers, then the volumes, then the work under way, and last the problems, sorted by rank and with
-// node names in place of ids. It also returns the volumes in which damaged records were repaired.
+// render makes the view that weedd status shows for the query q, from the catalog and the reports as they are now. It
+// also returns the volumes in which damaged records were repaired.
 func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.ViewVolume) {
-	now := time.Now()
-	cat, _ := t.opt.Log.Catalog()
-	members, _ := t.opt.Gossip.Watch()
-	wrongKey := t.findWrongKeyHosts(members)
-	v = t.viewServers(cat, now)
-	v.Floating = cluster.FloatingAddresses(members)
-	wrongKey.clearPlannedStops(&v)
-	foreign := t.adopter.foreignVolumes(cat)
-	v.Foreign = viewForeign(foreign)
-	v.Judge() // sets the state of each foreign copy
-	observed, counted := t.observe(cat, &v, q, now)
-	v.Volumes, v.Foreign, v.Summary = counted.page.Volumes, counted.page.Foreign, counted.page.Summary
+	r := rendering{t: t, now: time.Now(), view: &v}
+	r.cat, _ = t.opt.Log.Catalog()
+	r.members, _ = t.opt.Gossip.Watch()
 
+	r.fillServers()
+	r.fillVolumes(q)
+	r.fillSpace()
+	adv := r.newAdviser()
+	r.fillProblems(adv)
+	r.reviseAdvice(adv)
+
+	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
+	replaceNodeIDs(&v, r.names.Replacer())
+	v.NameData(t.opt.DataToName)
+	v.UnknownSeconds = t.unknown.seconds(v, r.now)
+	for _, i := range r.counted.repaired {
+		repaired = append(repaired, adv.alive.show(&r.observed.Volumes[i]))
+	}
+	return v, repaired
+}
+
+// rendering is a view that is being made, with what the steps of render pass on to the later ones.
+type rendering struct {
+	t       *term
+	now     time.Time
+	view    *cluster.View
+	cat     *catalog.Catalog
+	members []cluster.Node
+
+	// From fillServers.
+	wrongKey wrongKeyHosts
+
+	// From fillVolumes.
+	foreign  []placement.NotAdopted
+	observed placement.View
+	troubled placement.View // observed, usually without the healthy volumes
+	counted  *census
+
+	// From fillSpace.
+	usual       volume.Placement // of uploads that name no replication
+	mainSpec    volume.Spec
+	worstLosses []shortfall
+
+	// From fillProblems.
+	names cluster.Names
+}
+
+// fillServers begins the view with the masters, the volume servers and S3.
+func (r *rendering) fillServers() {
+	r.wrongKey = r.t.findWrongKeyHosts(r.members)
+	*r.view = r.t.viewServers(r.cat, r.now)
+	r.view.Floating = cluster.FloatingAddresses(r.members)
+	r.wrongKey.clearPlannedStops(r.view)
+}
+
+// fillVolumes adds the totals of all volumes, and the page of them that q asks for.
+func (r *rendering) fillVolumes(q cluster.ViewQuery) {
+	v := r.view
+	r.foreign = r.t.adopter.foreignVolumes(r.cat)
+	v.Foreign = viewForeign(r.foreign)
+	v.Judge() // sets the state of each foreign copy
+
+	r.observed, r.counted = r.t.observe(r.cat, v, q, r.now)
+	r.troubled = r.counted.narrow(r.observed)
+	v.Volumes, v.Foreign, v.Summary = r.counted.page.Volumes, r.counted.page.Foreign, r.counted.page.Summary
 	if v.IsOnlyDisks() {
 		v.Disks = new(*v.Disks) // other views may share it
-		v.Disks.Widest = min(counted.widest, len(v.Disks.Members()))
+		v.Disks.Widest = min(r.counted.widest, len(v.Disks.Members()))
 	}
-	const defaultCollection = ""
-	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
-	mainSpec := t.mainSpec(cat, &v, usual)
-	drainOf := func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) }
-	v.Space = t.space.sum(v.Nodes, mainSpec, drainOf)
-	t.addDeletedObjects(&v)
-	worstLosses := t.fillShortfalls(&v, observed, cat, now)
+}
 
-	adv := adviser{observed: observed, settings: t.currentSettings(), view: &v, alive: aliveNodes(v.Nodes), catalog: cat,
-		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
-	adv.causes = t.causesOfFullDisks(observed, &v)
-	stalledCopying, stuckConversions := t.fillWork(&adv)
+// fillSpace adds the space that is left, and how much data would have no room after the loss of a disk.
+func (r *rendering) fillSpace() {
+	t, v := r.t, r.view
+	const defaultCollection = ""
+	r.usual = r.cat.Replication(defaultCollection, t.opt.DefaultReplication)
+	r.mainSpec = t.mainSpec(r.cat, v, r.usual)
+	drainOf := func(id volume.NodeID) volume.DrainOrder { return topology.Draining(r.cat, id) }
+	v.Space = t.space.sum(v.Nodes, r.mainSpec, drainOf)
+	t.addDeletedObjects(v)
+	r.worstLosses = t.fillShortfalls(v, r.observed, r.cat, r.now)
+}
+
+func (r *rendering) newAdviser() *adviser {
+	t, v := r.t, r.view
+	return &adviser{
+		observed: r.observed,
+		settings: t.currentSettings(),
+		view:     v,
+		alive:    aliveNodes(v.Nodes),
+		catalog:  r.cat,
+		paused:   t.moves.isPaused(r.now),
+		absent:   t.absences.longAbsent(v, t.began, r.now),
+		wrongKey: r.wrongKey,
+		causes:   t.causesOfFullDisks(r.observed, v),
+	}
+}
+
+// fillProblems adds the work under way and the last backup to the view, and then collects the problems from all their
+// sources.
+func (r *rendering) fillProblems(adv *adviser) {
+	t, v, cat, members, now, troubled := r.t, r.view, r.cat, r.members, r.now, r.troubled
+	stalledCopying, stuckConversions := t.fillWork(adv)
 	v.Backup = t.opt.Backup()
 	v.Backup.LostKey = lostKeyOfBackup(v.Backup, v.S3)
-
-	noRoom := t.spaceProblems(&adv, usual, now)
-
-	names := v.Names()
-	troubled := counted.narrow(observed) // observed, usually without the healthy volumes
+	noRoom := t.spaceProblems(adv, r.usual, now)
+	r.names = v.Names()
 	leaderIsNew := now.Sub(t.began) < t.opt.Warmup
-	t.s3Doubts.fillView(&v, troubled)
-	lostDecisions := t.lostDecisions.problems(&v, now)
+	t.s3Doubts.fillView(v, troubled)
+	lostDecisions := t.lostDecisions.problems(v, now)
 	if _, superseded := nodeOfLaterCluster(cat, members); superseded {
 		// No recovery helps, because the nodes know far higher versions of the entries. takeoverProblems has advice.
 		lostDecisions = nil
 	}
+
 	v.Problems = slices.Concat(
 		// Those of servers come first, because other problems follow from them.
-		adv.nodeProblems(names),
+		adv.nodeProblems(r.names),
 		adv.masterProblems(cat.Version(), leaderIsNew),
 		lostDecisions,
-		clockProblems(&v, names),
+		clockProblems(v, r.names),
 		stalledCopying,
-		counted.singleHost.problems(observed, v.S3),
+		r.counted.singleHost.problems(r.observed, v.S3),
 		adv.volumeProblems(troubled),
 		forkProblems(troubled),
 		t.restores.problems(troubled, now),
-		t.rewriteProblems(troubled, &adv),
-		foreignProblems(foreign),
-		foreignShardProblems(foreignStrays(cat, observed), adv.alive, t.opt.Placement),
+		t.rewriteProblems(troubled, adv),
+		foreignProblems(r.foreign),
+		foreignShardProblems(foreignStrays(cat, r.observed), adv.alive, t.opt.Placement),
 		retypedProblems(troubled),
 		changedFilesProblems(troubled.Volumes, v.S3 != nil),
-		t.unreportedProblems(&v, cat, now),
+		t.unreportedProblems(v, cat, now),
 		leftOverProblems(v.LeftOvers),
 		t.adopter.notAdoptedProblems(),
 		stuckConversions,
-		secondClusterProblems(cat, members, &v),
-		wrongKey.problems(),
+		secondClusterProblems(cat, members, v),
+		r.wrongKey.problems(),
 		noKeyProblems(t.opt.AdmitsAnyNode),
 		t.sharedNameProblems(members),
 		deniedDeleteProblems(members),
 		certificateProblems(members),
 		t.opt.AlertProblems(),
-		takeoverProblems(cat, observed, members, &v),
-		loneWriteProblems(members, troubled, &v),
+		takeoverProblems(cat, r.observed, members, v),
+		loneWriteProblems(members, troubled, v),
 		noRoom,
-		t.fullSoonProblems(&v),
-		shortfallProblems(&v, worstLosses),
-		t.clusterProblems(troubled, &adv),
+		t.fullSoonProblems(v),
+		shortfallProblems(v, r.worstLosses),
+		t.clusterProblems(troubled, adv),
 		t.floating.problems(v.Floating, now),
 	)
-	mayLackServers := now.Sub(t.began) < startupGrace
-	v.Problems = adv.withUnheardServers(v.Problems, mayLackServers)
-	dropHopelessEstimate(&v)
-	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, mainSpec.Placement, counted)
-	v.HostsSurvive = survivalOfHosts(&v, mainSpec.Placement, counted.singleHost)
-	v.OutOfReach = adv.findOutOfReach(troubled)
-	adviseOnOutOfReach(&v)
-	adviseOnUnusedFiles(v.Problems)
+}
 
-	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
-	replaceNodeIDs(&v, names.Replacer())
-	v.NameData(t.opt.DataToName)
-	v.UnknownSeconds = t.unknown.seconds(v, now)
-	for _, i := range counted.repaired {
-		repaired = append(repaired, adv.alive.show(&observed.Volumes[i]))
-	}
-	return v, repaired
+// reviseAdvice adds what depends on all problems together. It withdraws or delays the advice to give up data that may
+// still be somewhere, adds the problems of a host's disks, and says what losses the cluster survives.
+func (r *rendering) reviseAdvice(adv *adviser) {
+	v := r.view
+	leaderIsNew := r.now.Sub(r.t.began) < startupGrace
+	v.Problems = adv.withUnheardServers(v.Problems, leaderIsNew)
+	dropHopelessEstimate(v)
+	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(v, r.mainSpec.Placement, r.counted)
+	v.HostsSurvive = survivalOfHosts(v, r.mainSpec.Placement, r.counted.singleHost)
+	v.OutOfReach = adv.findOutOfReach(r.troubled)
+	adviseOnOutOfReach(v)
+	adviseOnUnusedFiles(v.Problems)
 }
 
 // fillWork adds the work under way to the view of adv, and returns the problems of work that does not advance.
@@ -333,7 +401,7 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	copies := func() string {
 		return fmt.Sprintf("%d of %s available%s", available, volume.Count(of, "copy"), describeUnavailable(shown))
 	}
-	usable := available + shown.Count(cluster.CopyUnheard) // a new leader gives unreported copies the benefit of the doubt
+	usable := available + shown.Count(cluster.CopyUnheard) // a copy that is not reported yet is presumed to work
 	isAbsentPrimary := func(c cluster.ViewCopy) bool { return c.Node == e.Primary && c.State == cluster.CopyAway }
 	switch {
 	case e.Unsure: // unsureProblem reports it
