@@ -44,8 +44,7 @@ func (b *balancer) currentPlan(view placement.View, settings placement.Settings,
 // planInterval returns the time between two plans. Planning takes a twentieth of it at most.
 func (b *balancer) planInterval() time.Duration { return max(balanceInterval, 20*b.planDuration) }
 
-// replanIfDue makes a new plan and returns its moves. It returns false if the last call that did so was less
-// than planInterval ago.
+// replanIfDue makes a new plan and returns its moves, at most once per planInterval. ok is false if it is too soon.
 func (b *balancer) replanIfDue(
 	view placement.View, settings placement.Settings, now time.Time,
 ) (moves []cluster.ViewMove, ok bool) {
@@ -67,25 +66,30 @@ func (b *balancer) startCooldown(moves []cluster.ViewMove, now time.Time) {
 	}
 }
 
-// planLocked computes and stores a new plan of moves. It first marks in view the volumes that are moving or have
-// moved recently, so that the plan leaves them out.
+// planLocked computes and stores a new plan of moves, which leaves out the volumes that have moved recently.
 func (b *balancer) planLocked(view placement.View, settings placement.Settings, now time.Time) placement.BalancePlan {
+	b.markMovedLocked(view, now)
+	began := time.Now()
+	b.lastPlan = placement.PlanBalance(view, settings)
+	b.plannedAt, b.planDuration = now, time.Since(began)
+	return b.lastPlan
+}
+
+// markMovedLocked sets MovedRecently on the volumes of view that are in their cooldown. It renews the cooldown of those
+// that are moving, and forgets the cooldowns that are over.
+func (b *balancer) markMovedLocked(view placement.View, now time.Time) {
 	if b.cooldownUntil == nil {
 		b.cooldownUntil = map[volume.ID]time.Time{}
 	}
 	for i := range view.Volumes {
 		vol := &view.Volumes[i]
 		id := vol.Entry.Volume
-		if len(vol.Entry.Leaving) > 0 {
+		if isMoving := len(vol.Entry.Leaving) > 0; isMoving {
 			b.cooldownUntil[id] = now.Add(moveCooldown)
 		}
 		vol.MovedRecently = now.Before(b.cooldownUntil[id])
 	}
 	maps.DeleteFunc(b.cooldownUntil, func(_ volume.ID, until time.Time) bool { return !now.Before(until) })
-	began := time.Now()
-	b.lastPlan = placement.PlanBalance(view, settings)
-	b.plannedAt, b.planDuration = now, time.Since(began)
-	return b.lastPlan
 }
 
 // startMoves renews the balancing plan when that is due, and begins its next moves, unless moves are paused. If the

@@ -149,6 +149,7 @@ func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster
 	return out
 }
 
+// primaryReport returns the report of the primary's copy of vol; nil if there is none.
 func primaryReport(vol placement.Volume) *volume.CopyReport {
 	primary, _, _ := vol.Entry.Holder(vol.Entry.Primary)
 	isPrimary := func(c placement.Copy) bool { return c.Node == primary.Node && c.Report.Copy == primary.Copy }

@@ -48,6 +48,11 @@ func (w *growQueue) newRequest(req GrowRequest) pendingGrow {
 	return pendingGrow{req, time.Now(), w.deletions[req.Spec.Collection]}
 }
 
+// takeWaiting empties the queue, and returns the requests that were not withdrawn.
+func (w *growQueue) takeWaiting() []*queuedGrow {
+	return slices.DeleteFunc(w.Pop(), func(q *queuedGrow) bool { return q.withdrawn.Load() })
+}
+
 func (w *growQueue) noteDeletion(collection string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

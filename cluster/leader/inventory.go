@@ -82,36 +82,24 @@ func (t *term) masterAddresses() []string {
 func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *catalog.Catalog) {
 	now := time.Now()
 	cat, _ := t.opt.Log.Catalog()
-	inv := &cluster.Inventory{
-		Cluster:   cat.ClusterID(),
-		Ancestors: cat.Ancestors(),
-		Ceiling:   cat.Ceiling(),
-		MaxVolume: cat.MaxVolume(),
-		Volumes:   []cluster.InventoryVolume{},
-	}
+	inv := newInventory(cat, q)
 	// This is read before the volumes. A node that reports in between is then listed, and not silently left out.
 	inv.Unheard = t.topo.Unreported(cat, now, spareNodes(t.opt.Disks())...)
-	if metadata := cat.Metadata(); metadata.Opened {
-		inv.Store = metadata.Store // the id of the store of S3's metadata
-	}
+
 	ids := slices.Compact(slices.Sorted(slices.Values(q.Volumes)))
-	if len(ids) == 0 {
+	if listsAll := len(ids) == 0; listsAll {
 		foreign, unknown := t.topo.Uncataloged(cat, q.After)
 		members, _ := t.opt.Gossip.Watch()
 		if why := whyTakeoverIsAwaited(cat, members, unknown); why != "" {
 			inv.Unheard = append(inv.Unheard, why)
 		}
-		if cat.Unused() && len(t.topo.Nodes(now)) == 0 { // their disks may have the volumes of an earlier cluster
+		if cat.Unused() && len(t.topo.Nodes(now)) == 0 { // servers may yet come with the volumes of an earlier cluster
 			inv.Unheard = append(inv.Unheard, "no volume server has joined this new cluster")
 		}
 		ids = nextPageIDs(cat, foreign, q.After)
 		inv.MaxVolume = max(inv.MaxVolume, t.topo.HighestID(maxForeignID)) // foreign volumes use up ids too
 	}
-	if isFirstPage := len(q.Volumes) == 0 && q.After == 0; isFirstPage {
-		for _, r := range cat.Replications() {
-			inv.Replications = append(inv.Replications, cluster.CollectionReplication(r))
-		}
-	}
+
 	for _, id := range ids {
 		v, ok := t.describeForBackup(cat, id, now)
 		if !ok || id <= q.After {
@@ -125,6 +113,27 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 		inv.Volumes = append(inv.Volumes, v)
 	}
 	return inv, cat
+}
+
+// newInventory returns a page of the inventory that has no volumes yet. Only the first page of a full list has the
+// replications of the collections.
+func newInventory(cat *catalog.Catalog, q cluster.InventoryQuery) *cluster.Inventory {
+	inv := &cluster.Inventory{
+		Cluster:   cat.ClusterID(),
+		Ancestors: cat.Ancestors(),
+		Ceiling:   cat.Ceiling(),
+		MaxVolume: cat.MaxVolume(),
+		Volumes:   []cluster.InventoryVolume{},
+	}
+	if metadata := cat.Metadata(); metadata.Opened {
+		inv.Store = metadata.Store // the id of the store of S3's metadata
+	}
+	if isFirstPage := len(q.Volumes) == 0 && q.After == 0; isFirstPage {
+		for _, r := range cat.Replications() {
+			inv.Replications = append(inv.Replications, cluster.CollectionReplication(r))
+		}
+	}
+	return inv
 }
 
 // whyTakeoverIsAwaited says which volumes an inventory may lack until weedd takeover has run; "" for none. unknown are

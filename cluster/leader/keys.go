@@ -113,9 +113,9 @@ func (t *term) skipUngrantedKeys(r volume.Report) {
 		"peer", r.Node, "key", key)
 }
 
-// awaitFirstReports delays the first keys of a cluster with a single master, until all volume servers have
-// reported or startupGrace is over. That master may have been restored from a snapshot. Volume servers that
-// ran meanwhile still accept uploads, and it does not know their keys yet.
+// awaitFirstReports waits until all volume servers have reported or startupGrace is over, but only in a cluster with a
+// single master. That master may have been restored from a snapshot, and only the reports tell it which keys are
+// already in use.
 func (t *term) awaitFirstReports(ctx context.Context) error {
 	if time.Since(t.began) >= startupGrace {
 		return nil

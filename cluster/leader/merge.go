@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
 	"weedd/volume"
 )
@@ -37,11 +38,7 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 		pending = nil
 		for _, s := range steps {
 			e, _ := cat.Volume(s.Volume)
-			next := &s.Change.Next
-			if !m.DryRun {
-				const why = "an operator ran weedd merge"
-				next, err = t.batcher.proposeChange(cluster.WithReason(ctx, why), *s.Change)
-			}
+			next, err := t.batcher.proposeMerge(ctx, m, s.Change)
 			switch {
 			case errors.Is(err, volume.ErrStale): // its entry has changed meanwhile, so it is planned again
 				pending = append(pending, s.Volume)
@@ -59,6 +56,14 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 		t.log.Warn("operator decided about copies that differ", "volumes", m.Volumes, "keep", keep.ID)
 	}
 	return out, nil
+}
+
+// proposeMerge proposes one change of the request m, and returns the new entry. A dry run returns the planned entry.
+func (b *batcher) proposeMerge(ctx context.Context, m cluster.Merge, ch *catalog.Change) (*volume.Entry, error) {
+	if m.DryRun {
+		return &ch.Next, nil
+	}
+	return b.proposeChange(cluster.WithReason(ctx, "an operator ran weedd merge"), *ch)
 }
 
 // forkProblems reports the volumes whose copies took different writes (rule R25). Each volume that is being

@@ -36,8 +36,8 @@ func (l *Leader) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 	return t.withNodeNames(t.operateAndPropagate(ctx, op))
 }
 
-// withNodeNames replaces node ids in the texts of an outcome or error with the names that people
-// use.
+// withNodeNames prepares the outcome or error of an operation for the operator. It replaces the node ids in their texts
+// with the names that people use. On a single host with disks it also names no nodes as away.
 func (t *term) withNodeNames(out cluster.Outcome, err error) (cluster.Outcome, error) {
 	v := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: t.opt.Disks()}
 	if v.IsOnlyDisks() {
@@ -67,16 +67,20 @@ func (t *term) withNodeNames(out cluster.Outcome, err error) (cluster.Outcome, e
 		out.Restore[i].Why = texts.Replace(out.Restore[i].Why)
 	}
 	for i := range out.Volumes {
-		x := &out.Volumes[i]
-		out.Names, x.Why = names, texts.Replace(x.Why)
-		for i := range x.Waits {
-			x.Waits[i] = texts.Replace(x.Waits[i])
-		}
-		for i := range x.Copies {
-			x.Copies[i].State = texts.Replace(x.Copies[i].State)
-		}
+		out.Names = names
+		replaceInExplanation(&out.Volumes[i], texts)
 	}
 	return out, nil
+}
+
+func replaceInExplanation(x *cluster.Explanation, texts *strings.Replacer) {
+	x.Why = texts.Replace(x.Why)
+	for i := range x.Waits {
+		x.Waits[i] = texts.Replace(x.Waits[i])
+	}
+	for i := range x.Copies {
+		x.Copies[i].State = texts.Replace(x.Copies[i].State)
+	}
 }
 
 // namedError is an error with another text.
@@ -96,9 +100,7 @@ func (t *term) operateAndPropagate(ctx context.Context, op cluster.Operation) (c
 	if err != nil {
 		return out, err
 	}
-	onlyInMemory := op.Repair != nil || op.Balance != nil
-	takeoverWaits := out.TakeOver != nil && !out.TakeOver.Done // it has proposed nothing
-	if changesNothing := op.Tells(); changesNothing || onlyInMemory || takeoverWaits {
+	if !mayHaveChangedCatalog(op, out) {
 		return out, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*propagationTimeout)
@@ -108,6 +110,19 @@ func (t *term) operateAndPropagate(ctx context.Context, op cluster.Operation) (c
 		out.Volumes, err = t.awaitReadOnlyConfirmed(ctx, *op.ReadOnly)
 	}
 	return out, err
+}
+
+// mayHaveChangedCatalog reports whether op, which has succeeded with the outcome out, may have proposed a command.
+func mayHaveChangedCatalog(op cluster.Operation, out cluster.Outcome) bool {
+	switch {
+	case op.Tells(): // it is a question or a dry run
+		return false
+	case op.Repair != nil || op.Balance != nil: // these change only the leader's memory
+		return false
+	case out.TakeOver != nil:
+		return out.TakeOver.Done
+	}
+	return true
 }
 
 // dispatchOperation calls the handler of the operation that op names.

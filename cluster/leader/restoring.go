@@ -100,8 +100,9 @@ func (m *restoreMonitor) update(view placement.View, now time.Time) (s restoreSu
 	s = sumRestores(view)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	left := s.total - s.arrived + int64(s.volumes) // it changes when bytes arrive, and when a volume is finished
-	m.progress = m.progress.updated(left, now)
+	bytesLeft := s.total - s.arrived
+	workLeft := bytesLeft + int64(s.volumes) // so that finishing a volume counts as progress, too
+	m.progress = m.progress.updated(workLeft, now)
 	return s, now.Sub(m.progress.since)
 }
 

@@ -25,8 +25,8 @@ type spaceState struct {
 	prospect placement.Prospect
 }
 
-// surveySpace renews the rule for when garbage is due, and the forecast of what compactions and shards will free. It
-// stores the rule first and unlocks, because automaticCoding reads it.
+// surveySpace renews the rule for when garbage is due, and then the forecast of what compactions and shards will free.
+// The lock is released in between, because the forecast reads the new rule through automaticCoding.
 func (t *term) surveySpace(view placement.View, now time.Time) {
 	rule := placement.GarbageRule{Threshold: t.opt.GarbageThreshold, MayWait: t.opt.GarbageMayWait}
 	rule = rule.At(view, t.opt.Placement)
@@ -207,8 +207,8 @@ func isSpaceKnown(v *cluster.View) bool {
 	return nodes >= v.Space.Copies
 }
 
-// fullSoonProblems warns about a month before the store is full. It stays beside other problems of space and of
-// disks, so that it does not come and go with them.
+// fullSoonProblems warns about a month before the store is full. Other problems of space or disks do not suppress this
+// warning, so that it does not come and go with them.
 func (t *term) fullSoonProblems(v *cluster.View) []cluster.ViewProblem {
 	if t.opt.Forecast == nil {
 		return nil

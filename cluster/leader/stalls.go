@@ -146,33 +146,30 @@ func (s *stallMonitor) whyStalled(w trackedTask, now time.Time) string {
 func (s *stallMonitor) problems(
 	drains []cluster.ViewDrain, adv *adviser, nodesStable bool, now time.Time,
 ) (out []cluster.ViewProblem) {
-	stuck := errorProblem
+	stuckProblem := errorProblem
 	if !nodesStable {
-		stuck = warnProblem
+		stuckProblem = warnProblem
 	}
-	whyRepairBlocked := func(w trackedTask) string {
-		if w.Drained != "" { // reported with its drain below
-			return ""
-		}
-		return w.Blocked
-	}
-	if n, why := s.countReasons(whyRepairBlocked); n > 0 {
+	if n, why := s.countReasons(whyRepairIsBlocked); n > 0 {
 		volumes, lack := volume.Count(n, "volume"), volume.Agree(n, "it lacks", "they lack")
-		p := stuck(repairStuck, "repair: %s cannot get the copies %s; %s", volumes, lack, why)
+		p := stuckProblem(repairStuck, "repair: %s cannot get the copies %s; %s", volumes, lack, why)
 		out = append(out, withFirstStep(p, addSpaceAdvice))
 	}
-	if n, why := s.countReasons(func(w trackedTask) string { return s.whyStalled(w, now) }); n > 0 {
-		p := errorProblem(copyingStalled, "repairs and drains make no progress with %s; %s", volume.Count(n, "volume"), why)
+	whyStalled := func(task trackedTask) string { return s.whyStalled(task, now) }
+	if n, why := s.countReasons(whyStalled); n > 0 {
+		p := errorProblem(copyingStalled, "repairs and drains make no progress with %s; %s",
+			volume.Count(n, "volume"), why)
 		out = append(out, withFirstStep(p,
 			"remove the cause, which the logs of that server and of the volume's primary show"))
 	}
 	for _, d := range drains {
 		key := catalog.Drain{Node: d.Node, Dir: d.Dir}
 		if d.Stuck > 0 {
-			p := stuck(drainStuck, "drain of %s: %s cannot be moved; %s", key, volume.Count(d.Stuck, "volume"), d.Why)
+			p := stuckProblem(drainStuck, "drain of %s: %s cannot be moved; %s",
+				key, volume.Count(d.Stuck, "volume"), d.Why)
 			out = append(out, adv.adviseOnStuckDrain(p, d))
 		}
-		if r, ok := s.dropping[key]; ok && now.Sub(r.since) >= dropStallAfter {
+		if drops, isDropping := s.dropping[key]; isDropping && now.Sub(drops.since) >= dropStallAfter {
 			p := errorProblem(dropsStalled, "drain of %s: all copies have moved, but %s %s not deleted",
 				key, volume.Count(d.Dropping, "old one"), volume.Agree(d.Dropping, "is", "are"))
 			out = append(out, withFirstStep(p,
@@ -181,6 +178,15 @@ func (s *stallMonitor) problems(
 		}
 	}
 	return out
+}
+
+// whyRepairIsBlocked says why no node can take the copy of a repair. It returns "" for the tasks of a drain, which are
+// reported with that drain.
+func whyRepairIsBlocked(task trackedTask) string {
+	if task.Drained != "" {
+		return ""
+	}
+	return task.Blocked
 }
 
 // addSpaceAdvice is what a person can do when no node can take a copy.

@@ -201,10 +201,9 @@ func lostDisks(host *cluster.HostDisks) string {
 	return cmp.Or(strings.Join(paths, ","), "removed-disk")
 }
 
-// checkNumberClash returns an error if a node of a lost cluster has a volume whose number this cluster has used too.
-// After a takeover, that node's copy would be dropped as a left-over of this cluster's volume. The exception is a
-// cluster that itself began with a takeover and still has the volume: the node then merely comes late, with another
-// copy of the same volume.
+// checkNumberClash returns an error if a node of a lost cluster has a volume whose number this cluster has used for
+// another volume. After a takeover, that node's copy would be dropped as a left-over. It also fails if these masters
+// are older than a takeover that has happened already.
 func checkNumberClash(cat *catalog.Catalog, view placement.View, members []cluster.Node, leftBehind remains) error {
 	if n, found := nodeOfLaterCluster(cat, members); found {
 		return fmt.Errorf("stop node %s, or give its disks to masters with empty data directories: "+
@@ -220,8 +219,11 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 	}
 	for _, s := range view.Strays { // the copies that no entry of the catalog names
 		numberIsUsed := !s.Report.IsForeign() && !neverInCatalog[s.Report.Volume] // foreign copies are SeaweedFS's
-		isSameVolume := cat.Inherited().BeganWithTakeover() && !s.Deleted
-		if inLostCluster[s.Node] && numberIsUsed && !isSameVolume {
+		if !inLostCluster[s.Node] || !numberIsUsed {
+			continue
+		}
+		// After a takeover, a node may merely come late, with another copy of a volume that was taken over.
+		if isSameVolume := cat.Inherited().BeganWithTakeover() && !s.Deleted; !isSameVolume {
 			return fmt.Errorf("stop node %s, or give its disks to masters with empty data directories: "+
 				"it belongs to another cluster, and both have used the volume number %d", s.Node, s.Report.Volume)
 		}

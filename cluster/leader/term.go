@@ -3,7 +3,6 @@ package leader
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -226,7 +225,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 		cat, _ = t.opt.Log.Catalog()
 		view = t.agenda.View(cat, now)
 	}
-	queued := slices.DeleteFunc(t.growQueue.Pop(), func(q *queuedGrow) bool { return q.withdrawn.Load() })
+	queued := t.growQueue.takeWaiting()
 	if len(steps) > 0 {
 		t.noteAbandonedVolumes(steps, cat, now)
 		t.conversions.noteOutcomes(steps, now)
