@@ -36,8 +36,8 @@ func (a *adviser) coveringDrain(node volume.NodeID, dir string) (cluster.ViewDra
 	return cluster.ViewDrain{}, false
 }
 
-// address returns the argument that names a volume server in an advised command. That is its mount point if it is on
-// a host's disk, and otherwise its URL. If another server has the same URL, it is the server's id.
+// address returns the argument that names a volume server in an advised command. That is the mount point of its
+// disk, or else its URL. It is the server's id where those could mean another server.
 func (a *adviser) address(id volume.NodeID) string {
 	if d, ok := a.view.FindDisk(id); ok {
 		return d.ArgumentFor(id)

@@ -289,8 +289,8 @@ func (c *compactions) isAwaitedLocked(view placement.View, shortages []placement
 		slices.ContainsFunc(view.Volumes, hasDeadDamage)
 }
 
-// orderForGarbageLocked orders the compaction of each volume that has enough garbage, lies on a full disk, or has a
-// damaged record that no file needs.
+// orderForGarbageLocked orders the compaction of each volume that has enough garbage, or a damaged record that no
+// file needs. On a full disk, a third of the usual garbage is enough.
 func (c *compactions) orderForGarbageLocked(
 	view placement.View, rule placement.GarbageRule, now time.Time, load *compactionLoad,
 ) {

@@ -202,7 +202,7 @@ func hasWholeCopy(copies []cluster.FormerCopy, id volume.ID) bool {
 }
 
 // rivalsOfFormer returns those of the present copies that could make the former copy c unnecessary. Usually all could.
-// But if c is the last copy in sync, the copies that may lack writes do not count, even if they are as long as c.
+// But if c is the last whole copy in sync, the copies that may lack writes do not count, even if they are as long as c.
 func (a *adviser) rivalsOfFormer(
 	c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volume.CopyReport,
 ) []*volume.CopyReport {

@@ -109,7 +109,7 @@ func (s *rewriteSeries) update(work placement.RoomWork, now time.Time) {
 }
 
 // timeStepsLocked notes which steps have begun and ended since the last survey. A step is a conversion or a compaction.
-// It returns how long a step is expected to take: as long as the last one, or as the oldest running one has taken.
+// It returns how long a step is expected to take: the longest of the last step, the oldest running one, and minStep.
 func (r *roomMaker) timeStepsLocked(now time.Time) time.Duration {
 	running, longest := map[volume.ID]time.Time{}, time.Duration(0)
 	for _, id := range r.work.Running {
@@ -146,7 +146,7 @@ func (r *roomMaker) hasLatelyRun(now time.Time) bool {
 
 // holdsBackGrowth reports whether an upload that finds no open volume must wait, instead of getting a new volume.
 // Rewrites fill the disks in turn, so a volume that lacks only room will soon open again, while a new volume would stay
-// for good. It starts the wait if none is running, and a wait lasts forecastLag at most.
+// for good. A wait lasts forecastLag at most, and the next begins only after an equally long pause.
 func (r *roomMaker) holdsBackGrowth(view placement.View, spec volume.Spec, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

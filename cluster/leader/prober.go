@@ -45,7 +45,7 @@ func (p *prober) probeSilent(cat *catalog.Catalog) {
 
 // probe dials a node in the background, to see whether its process is there. If a probe of that node is under way, it
 // starts no second one. The returned channel is closed once the outcome is noted. It is nil if the node has no known
-// address, or the term is over.
+// address, or if the term is over and no probe is under way.
 func (p *prober) probe(n cluster.Node) (done chan struct{}) {
 	if n.Internal == "" {
 		return nil

@@ -33,7 +33,7 @@ func (t *term) checkRoom(
 		return []cluster.ViewProblem{noRoomProblem("uploads with replication "+usual.String(), causes)}
 	case err != nil:
 		return []cluster.ViewProblem{unmetReplicationProblem(usual, err)}
-	case !cat.Metadata().IsOpen(): // the store has no S3
+	case !cat.Metadata().IsOpen(): // there is no S3, or its metadata is being recovered
 		return nil
 	}
 	ofS3 := volume.ReservedCollection(cat.Metadata().Store)

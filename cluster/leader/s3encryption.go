@@ -49,8 +49,8 @@ func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 // missingKeyProblem reports the masters that lack the encryption key id. with and without are the masters that have it
 // and that lack it. isActive says that new objects are encrypted with this key.
 //
-// The problem is an error, which holds up restarts, if some master has the key or if the key is active. A restart could
-// then destroy its last copy. Otherwise the store has gone on with another key, and it is only a warning.
+// The problem is an error, which holds up restarts, if some master has the key or if the key is active.
+// Otherwise the store has gone on with another key, and it is only a warning.
 func missingKeyProblem(id string, isActive bool, with, without []cluster.NamesMember) cluster.ViewProblem {
 	key := "encryption key " + id
 	if isActive {

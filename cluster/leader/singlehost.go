@@ -65,7 +65,7 @@ func newSingleHostCount(nodes []placement.Node, isOnlyDisks bool) singleHostCoun
 }
 
 // presumedHost returns the host in the URL of n. A node whose host is unknown counts as a host of its own, named by its
-// id. That is so if it has no URL, or if it is down and a running node has its URL now.
+// id. That is so if it has no URL, or if it is down but may return, and a running node has its URL now.
 func presumedHost(n placement.Node, runningURLs map[string]bool) string {
 	mayReturn := !n.Alive && !n.Replaced
 	if mayReturn && runningURLs[n.URL] {

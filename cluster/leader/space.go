@@ -187,8 +187,8 @@ func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
 	return []cluster.ViewProblem{withFirstStep(p, deleteAdvice+"; or add a disk")}
 }
 
-// isSpaceKnown reports whether v.Space shows the whole store. It does not while a node is down or unheard, a disk is
-// faulty, or there are too few nodes for the copies. Those cases have problems of their own.
+// isSpaceKnown reports whether v.Space shows the whole store. It does not while a node that is still needed is down or
+// unheard, a disk is faulty or of unknown size, or there are too few nodes for the copies.
 func isSpaceKnown(v *cluster.View) bool {
 	isUnsizedOrFaulty := func(d volume.DiskReport) bool {
 		isFaulty := d.Trouble() != "" && !d.Full

@@ -385,8 +385,8 @@ func resolveLostHosts(without []string, nodes []placement.Node) (lost placement.
 }
 
 // meansNode reports whether name, which an operator has declared lost, means the node n. It does if it is the id of n.
-// It also does if it is the URL or the host of n, unless n runs at an address that one of nodes had before it went
-// down.
+// It also does if it is the URL or the host of n, unless n runs at the address of a node that is down and may
+// return.
 func meansNode(name string, n placement.Node, nodes []placement.Node) bool {
 	if name == "" {
 		return false
