@@ -35,15 +35,23 @@ func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settin
 			continue
 		}
 		a := Adoption{Volume: id}
-		settled := allReported && waited(id) >= settings.AdoptWait/5
-		waitOver := waited(id) >= settings.AdoptWait
-		a.Adopt, a.Problem = p.planAdoption(id, f, known[id], settled, waitOver)
+		wait := adoptionWait{
+			isSettled: allReported && waited(id) >= settings.AdoptWait/5,
+			isOver:    waited(id) >= settings.AdoptWait,
+		}
+		a.Adopt, a.Problem = p.planAdoption(id, f, known[id], wait)
 		if a.Adopt != nil || a.Problem != "" {
 			out = append(out, a)
 		}
 	}
 	slices.SortFunc(out, func(a, b Adoption) int { return cmp.Compare(a.Volume, b.Volume) })
 	return out
+}
+
+// adoptionWait says how far the wait for further copies of a foreign volume has come.
+type adoptionWait struct {
+	isSettled bool // all live nodes have reported, and the shortest wait has passed
+	isOver    bool // the longest wait has passed
 }
 
 // findForeignCopies groups the strays of v, and the files whose adoption has failed, by volume.
@@ -63,12 +71,15 @@ func findForeignCopies(v View) map[volume.ID]*foreignCopies {
 	return found
 }
 
-// failedAdoptions lists the foreign files whose adoption has failed, and that are usable for another. Their node
-// reports them under the copy id that the entry has, so they are not among the strays of v.
+// failedAdoptions lists the foreign files whose adoption has failed, and that are usable for another attempt. Their
+// node reports them under the copy id that the entry has. So they look like a copy of ours, and are not in v.Strays.
 func failedAdoptions(v View, usable func(*volume.CopyReport) bool) (out []Stray) {
 	for vol := range v.eachVolume {
+		if !vol.Entry.Adopting() {
+			continue
+		}
 		for _, c := range vol.Copies {
-			if vol.Entry.Adopting() && !c.Report.IsForeign() && usable(c.Report) {
+			if hasCopyID := !c.Report.IsForeign(); hasCopyID && usable(c.Report) {
 				out = append(out, Stray{Node: c.Node, Report: c.Report})
 			}
 		}
@@ -84,7 +95,8 @@ type foreignCopies struct {
 	deleted           bool
 }
 
-// add files s under what it means for an adoption. Shards without deletions mean nothing, and are left out.
+// add puts the stray s into the list of f for its kind. Shards without deletions do not affect an adoption, and go
+// into no list.
 func (f *foreignCopies) add(s Stray) {
 	f.deleted = f.deleted || s.Deleted
 	switch {
@@ -97,35 +109,35 @@ func (f *foreignCopies) add(s Stray) {
 	}
 }
 
-// canBeSource reports whether a volume of ours can be made from a foreign copy.
-func canBeSource(r *volume.CopyReport) bool { return r.Adoptable || r.Marked && r.Shards.Data == 0 }
+// canBeSource reports whether a volume of ours can be made from a foreign copy: it is adoptable, or is a .dat that
+// SeaweedFS has marked read-only.
+func canBeSource(r *volume.CopyReport) bool {
+	isMarkedDat := r.Marked && r.Shards.Data == 0
+	return r.Adoptable || isMarkedDat
+}
 
 // planAdoption plans the merging of SeaweedFS's copies f of one volume into a volume of weedd. It returns the command,
-// or a problem for the operator: a refusal, or a node that is down and awaited. It returns neither if there is nothing
-// to do, or not yet. vol is nil if the catalog has no such volume. settled means that all live nodes have reported and
-// the shortest wait has passed, and waitOver that the longest has. It removes the copies on lost nodes from f.
+// or a problem for the operator, or neither if there is nothing to do now. vol is nil if the catalog has no such
+// volume. The copies on lost nodes are removed from f.
 func (p *planner) planAdoption(
-	id volume.ID, f *foreignCopies, vol *Volume, settled, waitOver bool,
-) (*catalog.Adopt, string) {
+	id volume.ID, f *foreignCopies, vol *Volume, wait adoptionWait,
+) (cmd *catalog.Adopt, problem string) {
 	f.copies = slices.DeleteFunc(f.copies, p.strayOverdue)
+	isRetry := vol != nil && vol.Entry.Adopting()
+	isInUse := vol != nil && !isRetry
+	isAdoptable := func(s Stray) bool { return s.Report.Adoptable }
 	switch {
 	case p.settings.NoAdopt:
 		return nil, ""
-	case vol != nil && vol.Entry.Adopting() && slices.ContainsFunc(f.ours, p.onAwaitedSource(vol.Entry)):
-		// an earlier attempt has made a copy
+	case isRetry && slices.ContainsFunc(f.ours, p.onAwaitedSource(vol.Entry)): // an earlier attempt has made a copy
 		return p.adoptFinishedCopy(f, vol), ""
-	case !slices.ContainsFunc(f.copies, func(s Stray) bool { return s.Report.Adoptable }):
+	case !slices.ContainsFunc(f.copies, isAdoptable):
 		return nil, ""
-	case f.deleted, vol != nil && !vol.Entry.Adopting():
-		// the volume is deleted or in use, so LeftOvers handles these files
+	case f.deleted, isInUse: // LeftOvers handles these files
 		return nil, ""
-	case id > catalog.MaxAdoptedID:
-		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
-	case vol == nil && len(f.ours) > 0:
-		return nil, "another node has a copy with this volume number that weedd created, but that is not in the catalog"
-	case vol == nil && len(f.shardsWithDeletes) > 0:
-		return nil, fmt.Sprintf("node %s has it erasure-coded, with deletions that the .dat on another node lacks; "+
-			"move either the shards or the .dat out of the data directory", f.shardsWithDeletes[0].Node)
+	}
+	if refused := f.whyRefused(id, vol); refused != "" {
+		return nil, refused
 	}
 	base := f.mergeTarget() // the copy that the others are merged into
 	for _, s := range f.copies {
@@ -136,12 +148,35 @@ func (p *planner) planAdoption(
 			return nil, "" // wait until it is ready, or gone
 		}
 	}
-	cmd := f.adoptInto(base, id)
-	if vol != nil {
+	cmd = f.adoptInto(base, id)
+	if isRetry {
 		return p.retryAdoption(cmd, f, vol), ""
 	}
-	// A first adoption waits for further copies, which may have newer files.
-	if !waitOver && (!settled || len(f.copies) < cmd.Spec.Placement.Copies()) {
+	return p.beginAdoption(cmd, f, wait)
+}
+
+// whyRefused says why the copies f cannot become the volume id; "" if they can. vol is nil if the catalog has no such
+// volume.
+func (f *foreignCopies) whyRefused(id volume.ID, vol *Volume) string {
+	switch {
+	case id > catalog.MaxAdoptedID:
+		return fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
+	case vol == nil && len(f.ours) > 0:
+		return "another node has a copy with this volume number that weedd created, but that is not in the catalog"
+	case vol == nil && len(f.shardsWithDeletes) > 0:
+		return fmt.Sprintf("node %s has it erasure-coded, with deletions that the .dat on another node lacks; "+
+			"move either the shards or the .dat out of the data directory", f.shardsWithDeletes[0].Node)
+	}
+	return ""
+}
+
+// beginAdoption returns cmd, the first adoption of the copies f, once no further copy is expected. Such a copy may
+// have newer files. While it returns nil because a node is down, problem says so.
+func (p *planner) beginAdoption(
+	cmd *catalog.Adopt, f *foreignCopies, wait adoptionWait,
+) (_ *catalog.Adopt, problem string) {
+	hasAllCopies := wait.isSettled && len(f.copies) >= cmd.Spec.Placement.Copies()
+	if !hasAllCopies && !wait.isOver {
 		return nil, ""
 	}
 	mostCopies := max(2, cmd.Spec.Placement.Copies()) // even a volume of one copy may be there twice
@@ -209,23 +244,31 @@ func sourceIndex(e *volume.Entry, node volume.NodeID) int {
 	return slices.IndexFunc(e.Sources, func(s volume.Source) bool { return s.Node == node })
 }
 
-// adoptFinishedCopy handles a race in an adoption: a node has finished its copy just as the entry was replaced
-// by another plan. That node's files are now ours, so it cannot adopt them again. The returned command
-// continues with the finished copy; it is nil if there is none to use. It names only that node's files as a
-// source, because it is not known which others the copy contains. A copy on a node without a source in the
-// entry is left alone, because it may be of another cluster.
+// adoptFinishedCopy returns the command that continues the adoption of vol with a copy from an earlier attempt; nil if
+// there is none to use. A node may finish its copy just as another plan replaces the entry. Its files are ours then,
+// and cannot be adopted again.
 func (p *planner) adoptFinishedCopy(f *foreignCopies, vol *Volume) *catalog.Adopt {
 	e := vol.Entry
 	for _, s := range f.ours {
-		own := sourceIndex(e, s.Node)
-		if own < 0 || s.Report.State != volume.CopyHealthy || !p.isNodeAlive(s.Node) {
+		source := sourceIndex(e, s.Node)
+		if source < 0 { // the copy may be of another cluster
+			continue
+		}
+		if isUsable := s.Report.State == volume.CopyHealthy && p.isNodeAlive(s.Node); !isUsable {
 			continue
 		}
 		if s.Node != e.InSync[0].Node && !p.adoptionStuck(vol) {
-			continue // the holder may be about to make its copy
+			continue // the planned holder may be about to make its own copy
 		}
-		return &catalog.Adopt{Volume: e.Volume, Version: e.Version, Spec: e.Spec, Generation: uint32(s.Report.Revision),
-			Holder: volume.Holder{Node: s.Node, Copy: s.Report.Copy}, Sources: e.Sources[own : own+1], MaxKey: s.Report.MaxKey}
+		return &catalog.Adopt{
+			Volume:     e.Volume,
+			Version:    e.Version,
+			Spec:       e.Spec,
+			Generation: uint32(s.Report.Revision),
+			Holder:     volume.Holder{Node: s.Node, Copy: s.Report.Copy},
+			Sources:    e.Sources[source : source+1], // it is not known which other sources the copy contains
+			MaxKey:     s.Report.MaxKey,
+		}
 	}
 	return nil
 }
@@ -270,15 +313,12 @@ func (vol *Volume) isLost(h volume.Holder) bool {
 // sync is known to be healthy. Then nothing is rebuilt: after SeaweedFS has run on the
 // files, all copies are like that, and their files are the only ones there are.
 func (p *planner) writtenByOtherProgram(vol *Volume) bool {
-	some := false
-	for _, h := range vol.Entry.InSync {
-		if p.isAlive(h) && vol.isHealthy(h) {
-			return false
-		}
+	isUpAndHealthy := func(h volume.Holder) bool { return p.isAlive(h) && vol.isHealthy(h) }
+	isChanged := func(h volume.Holder) bool {
 		r := vol.reportFrom(h.Node)
-		some = some || r != nil && r.Copy == h.Copy && r.Changed
+		return r != nil && r.Copy == h.Copy && r.Changed
 	}
-	return some
+	return !slices.ContainsFunc(vol.Entry.InSync, isUpAndHealthy) && slices.ContainsFunc(vol.Entry.InSync, isChanged)
 }
 
 // matchesSources reports whether e was planned on these copies.
@@ -312,7 +352,11 @@ func (p *planner) reconcileAdopted(vol *Volume) (Step, bool) {
 // sources of e. Such files are never moved out of the way, so the node cannot take a copy.
 func (p *planner) blockedByForeign(node volume.NodeID, e *volume.Entry) bool {
 	return slices.ContainsFunc(p.strays[e.Volume], func(s Stray) bool {
-		return s.Node == node && s.Report.IsForeign() && canBeSource(s.Report) && !e.From(node, *s.Report)
+		if s.Node != node || !s.Report.IsForeign() {
+			return false
+		}
+		isSource := e.From(node, *s.Report)
+		return canBeSource(s.Report) && !isSource
 	})
 }
 

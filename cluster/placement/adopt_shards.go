@@ -34,16 +34,21 @@ func PlanShardAdoptions(
 		if len(f.nodes) == 0 || f.conflicting {
 			continue
 		}
-		isAtRisk := vol == nil && f.areAtRisk(p, missingFor(id, f.missingShards(p) != 0))
-		isRequested := vol == nil && slices.Contains(requested, id)
-		isRetry := vol != nil && vol.Entry.Adopting() && p.adoptionStuck(vol)
-		if !isAtRisk && !isRequested && !isRetry {
+		var isAtRisk, isUrgent bool // an urgent adoption does not wait for a busy decoder
+		if vol == nil {
+			lacksShards := f.missingShards(p) != 0
+			isAtRisk = f.areAtRisk(p, missingFor(id, lacksShards))
+			isUrgent = slices.Contains(requested, id)
+		} else {
+			isUrgent = vol.Entry.Adopting() && p.adoptionStuck(vol)
+		}
+		if !isAtRisk && !isUrgent {
 			continue
 		}
 		adopt, problem := p.planShardAdoption(id, f, vol, busy)
 		if adopt != nil {
 			decoder := adopt.Holder.Node
-			if !isRequested && !isRetry && busy[decoder] >= maxDecodesPerNode {
+			if !isUrgent && busy[decoder] >= maxDecodesPerNode {
 				continue
 			}
 			busy[decoder]++
@@ -91,14 +96,19 @@ type foreignShards struct {
 	conflicting bool // there is something else of that number
 }
 
+// add lists s among the nodes with shards. If s is anything else, or its volume was deleted, it marks f as conflicting.
 func (f *foreignShards) add(s Stray) {
-	if s.Deleted || s.Report.Shards.Data == 0 || !s.Report.IsForeign() && !s.Report.Shards.Decodes {
+	r := s.Report
+	isOfSeaweedFS := r.IsForeign() || r.Shards.Decodes // after a failed adoption, such shards have a copy id
+	areForeignShards := r.Shards.Data != 0 && isOfSeaweedFS
+	if s.Deleted || !areForeignShards {
 		f.conflicting = true
 		return
 	}
 	f.nodes = append(f.nodes, s)
 }
 
+// missingShards returns, as a bit mask, the shards that no live node has.
 func (f *foreignShards) missingShards(p *planner) uint32 {
 	here := uint32(0)
 	for _, s := range f.nodes {
@@ -197,10 +207,10 @@ func (p *planner) formAfterAdoption(vol *Volume) volume.Form {
 	return volume.FormShards
 }
 
-// shardsAwaitAdoption reports whether SeaweedFS's shards are being replaced by a volume of
-// ours, or are about to be.
+// shardsAwaitAdoption reports whether s is SeaweedFS's shards, which a volume of ours is replacing or is about to.
 func (p *planner) shardsAwaitAdoption(v View, s Stray) bool {
-	if !s.Report.IsForeign() || !s.Report.Shards.Decodes || s.Deleted || p.settings.NoAdopt {
+	areAdoptable := s.Report.IsForeign() && s.Report.Shards.Decodes && !s.Deleted
+	if !areAdoptable || p.settings.NoAdopt {
 		return false
 	}
 	vol := v.find(s.Report.Volume)
@@ -211,27 +221,30 @@ func (p *planner) shardsAwaitAdoption(v View, s Stray) bool {
 // on node. SeaweedFS encodes volumes of one copy, whose shards survive the loss of a host. So
 // such a volume gets two copies, as near to each other as the other nodes allow.
 func (p *planner) redundantPlacement(placement volume.Placement, node volume.NodeID) volume.Placement {
-	at := p.byID[node]
 	if placement.Copies() > 1 {
 		return placement
 	}
-	best := placement
+	var possible []volume.Placement
 	for _, s := range p.all {
-		if s.ID == node || !s.acceptsCopies() {
-			continue
-		}
-		with := twoDataCenters
-		switch {
-		case s.zone() == at.zone():
-			with = twoHosts
-		case s.DataCenter == at.DataCenter:
-			with = twoRacks
-		}
-		if best == placement || with < best { // nearer placements sort first
-			best = with
+		if s.ID != node && s.acceptsCopies() {
+			possible = append(possible, placementOfPair(s, p.byID[node]))
 		}
 	}
-	return best
+	if len(possible) == 0 {
+		return placement
+	}
+	return slices.Min(possible) // nearer placements sort first
+}
+
+// placementOfPair returns the placement of a volume with one copy on each of two nodes.
+func placementOfPair(a, b *candidate) volume.Placement {
+	switch {
+	case a.zone() == b.zone():
+		return twoHosts
+	case a.DataCenter == b.DataCenter:
+		return twoRacks
+	}
+	return twoDataCenters
 }
 
 // The placements with two copies, the nearest first.

@@ -18,8 +18,12 @@ func InventoryOf(nodes []Node, vol *Volume) (cluster.InventoryVolume, bool) {
 	out := cluster.InventoryVolume{Entry: *e, Readers: readersOf(nodes, vol), Marked: vol.isMarked()}
 	for _, h := range e.InSync {
 		r := vol.reportFor(h)
-		usable := r != nil && (r.Copy == h.Copy || e.Adopting()) && r.Size > 0 // SeaweedFS's files have no copy id
-		if usable && (out.Size == 0 || h.Node == e.Primary) {                  // the primary's report wins
+		if r == nil || r.Size <= 0 {
+			continue
+		}
+		isOfHolder := r.Copy == h.Copy || e.Adopting() // SeaweedFS's files have no copy id
+		isBestSoFar := out.Size == 0 || h.Node == e.Primary
+		if isOfHolder && isBestSoFar {
 			out.Size, out.Files = liveContents(r)
 		}
 	}
@@ -49,8 +53,10 @@ func readersOf(nodes []Node, vol *Volume) []volume.NodeID {
 		return readers
 	}
 	for _, h := range e.InSync {
-		switch r := vol.exactReport(h); {
-		case !isAliveIn(nodes, h.Node), slices.Contains(vol.Unfit, h), r != nil && r.State == volume.CopyLost:
+		r := vol.exactReport(h)
+		isLost := r != nil && r.State == volume.CopyLost
+		switch {
+		case !isAliveIn(nodes, h.Node), slices.Contains(vol.Unfit, h), isLost: // it cannot be read
 		case r != nil && r.State == volume.CopyFailed:
 			if r.Size > 0 && !vol.isObsoleteCopy(r) {
 				failed = append(failed, h.Node)
@@ -78,10 +84,10 @@ func (vol *Volume) isMarked() bool {
 	}
 }
 
-// isFailedPrimary reports whether h is the primary, and has failed by more than a read-only disk.
+// isFailedPrimary reports whether h is the primary, and has failed. A copy that is only on a read-only disk does not
+// count.
 func (vol *Volume) isFailedPrimary(h volume.Holder) bool {
-	r := vol.exactReport(h)
-	return h.Node == vol.Entry.Primary && r != nil && r.State == volume.CopyFailed && !r.Frozen
+	return h.Node == vol.Entry.Primary && vol.hasFailed(h) && !vol.isFrozen(h)
 }
 
 // ForeignInventory describes a foreign volume for a backup. The strays of v are its copies, and it returns
@@ -103,31 +109,40 @@ func ForeignInventory(v View) (out cluster.InventoryVolume, ok bool) {
 		if r.Shards.Data > 0 { // it is in shards, and gets the mark that an adoption would give it
 			out.Entry.Form = volume.FormShards
 		}
-		sameKind := r.Shards.Data == best.Shards.Data && (r.Shards.Data == 0 || r.Shards.Fits(best.Shards))
-		if r.State == volume.CopyHealthy && sameKind && isAliveIn(v.Nodes, c.Node) {
+		isReadable := r.State == volume.CopyHealthy && isAliveIn(v.Nodes, c.Node)
+		if isReadable && isStoredAlike(r, best) {
 			out.Readers = append(out.Readers, c.Node)
 			shards |= r.Shards.Here
 		}
 	}
-	if best.Shards.Data > 0 && !best.Shards.Enough(shards) {
+	if tooFewShards := best.Shards.Data > 0 && !best.Shards.Enough(shards); tooFewShards {
 		out.Readers = out.Readers[:0]
 	}
 	return out, true
 }
 
+// isStoredAlike reports whether two foreign copies are both a .dat, or both shards of one encoding.
+func isStoredAlike(a, b *volume.CopyReport) bool {
+	if a.Shards.Data != b.Shards.Data {
+		return false
+	}
+	return a.Shards.Data == 0 || a.Shards.Fits(b.Shards)
+}
+
 // compareForeign orders the copies of a foreign volume, the one with the newest files first. Shards from
 // which files were deleted are newer than a .dat, and other shards are slower to read.
 func compareForeign(a, b Stray) int {
+	const shardsWithDeletes, plainDat, otherShards, unhealthy = 0, 1, 2, 3
 	rank := func(r *volume.CopyReport) int {
 		switch {
 		case r.State != volume.CopyHealthy:
-			return 3
+			return unhealthy
 		case r.Shards.Data == 0:
-			return 1
+			return plainDat
 		case r.Shards.Deleted != 0:
-			return 0
+			return shardsWithDeletes
 		}
-		return 2
+		return otherShards
 	}
 	_, filesA := liveContents(a.Report)
 	_, filesB := liveContents(b.Report)

@@ -262,5 +262,8 @@ func falseFirst(a, b bool) int {
 	return 1
 }
 
+// trueFirst compares two conditions for sorting: what meets its condition comes first.
+func trueFirst(a, b bool) int { return falseFirst(b, a) }
+
 // divideUp divides, and rounds up.
 func divideUp(n, by int) int { return (n + by - 1) / by }

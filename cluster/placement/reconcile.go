@@ -39,6 +39,12 @@ func (vol *Volume) isBad(h volume.Holder) bool {
 	return saysSo || slices.Contains(vol.Unfit, h)
 }
 
+// hasFailed reports whether the node of h reports that copy as failed. Unlike a lost copy, it may still be read.
+func (vol *Volume) hasFailed(h volume.Holder) bool {
+	r := vol.exactReport(h)
+	return r != nil && r.State == volume.CopyFailed
+}
+
 // WhyBad says why copy h can never be used again; "" if it can, as far as is known.
 func (vol *Volume) WhyBad(h volume.Holder) string {
 	if !vol.isBad(h) {
