@@ -54,10 +54,10 @@ type fileSystem struct {
 	isFull           bool
 }
 
-// expect counts a copy that will have size bytes, of which some are there already.
-func (fs *fileSystem) expect(size, there int64) {
-	fs.pendingFreeBytes -= max(size-there, 0)
-	fs.largestCopy = max(fs.largestCopy, size)
+// expect counts a copy that is on its way to fs. It will have finalSize bytes, of which arrived are there already.
+func (fs *fileSystem) expect(finalSize, arrived int64) {
+	fs.pendingFreeBytes -= max(finalSize-arrived, 0)
+	fs.largestCopy = max(fs.largestCopy, finalSize)
 }
 
 // movableCopy is a copy that may move.
@@ -159,7 +159,7 @@ func newBalancer(v View, settings Settings) *balancer {
 		b.countAbsentCopies(vol)
 	}
 	b.countStrays(v.Strays)
-	for _, vol := range incoming {
+	for _, vol := range incoming { // last, because their disks are chosen by what is stored
 		b.countIncomingCopies(vol)
 	}
 	return b
@@ -196,16 +196,18 @@ func (fs *fileSystem) takeWorstOf(r volume.DiskReport) {
 	fs.largestCopy = max(fs.largestCopy, int64(r.KeptB)) // for shards, a disk keeps the room of their whole volume
 }
 
-// addDir adds a directory of s to its disk, which is made if it is the first.
+// addDir adds the directory r of node s to the disk of its type on fs. It creates that disk if there is none yet.
 func (b *balancer) addDir(s *candidate, r volume.DiskReport, fs *fileSystem) {
-	i := slices.IndexFunc(b.disks, func(d *disk) bool { return d.node == s && d.diskType == r.Disk && d.fs == fs })
-	if i < 0 {
-		i = len(b.disks)
-		b.disks = append(b.disks, &disk{node: s, diskType: r.Disk, fs: fs, barred: map[*candidate]bool{}})
-		b.disksOf[s.ID] = append(b.disksOf[s.ID], b.disks[i])
-		fs.disks++
+	for _, d := range b.disksOf[s.ID] {
+		if d.node == s && d.diskType == r.Disk && d.fs == fs {
+			d.dirs = append(d.dirs, r)
+			return
+		}
 	}
-	b.disks[i].dirs = append(b.disks[i].dirs, r)
+	d := &disk{node: s, diskType: r.Disk, dirs: []volume.DiskReport{r}, fs: fs, barred: map[*candidate]bool{}}
+	b.disks = append(b.disks, d)
+	b.disksOf[s.ID] = append(b.disksOf[s.ID], d)
+	fs.disks++
 }
 
 // countStrays counts the strays of ours as room that is coming, since they are about to be dropped.
@@ -227,10 +229,14 @@ func (b *balancer) diskOf(node volume.NodeID, dir string) *disk {
 	return nil
 }
 
-// reportWithDir returns the report on copy h, also if it lies beside another copy on its node.
+// reportWithDir returns the report on copy h if it names a directory, and otherwise nil. It also finds a copy that
+// lies beside another one on its node.
 func (vol *Volume) reportWithDir(h volume.Holder) *volume.CopyReport {
 	for _, c := range vol.Copies {
-		for r := c.Report; r != nil && c.Node == h.Node; r = r.Beside {
+		if c.Node != h.Node {
+			continue
+		}
+		for r := c.Report; r != nil; r = r.Beside {
 			if r.Copy == h.Copy && r.Dir != "" {
 				return r
 			}
@@ -241,13 +247,14 @@ func (vol *Volume) reportWithDir(h volume.Holder) *volume.CopyReport {
 
 // countStoredCopies adds the reported copies of vol to the usage of their disks. If the volume
 // is stable, its copies in sync are listed as movable. It reports whether all copies were reported.
-func (b *balancer) countStoredCopies(vol *Volume) (all bool) {
-	e, all := vol.Entry, true
+func (b *balancer) countStoredCopies(vol *Volume) (allReported bool) {
+	e := vol.Entry
+	allReported = true
 	movable := b.isMovable(vol)
 	for i, h := range slices.Concat(e.InSync, e.Joining) {
 		r := vol.reportWithDir(h)
 		if r == nil {
-			all = false
+			allReported = false
 			continue
 		}
 		d := b.diskOf(h.Node, r.Dir)
@@ -257,10 +264,11 @@ func (b *balancer) countStoredCopies(vol *Volume) (all bool) {
 		size := r.OnDisk()
 		d.fs.copyBytes += size
 		d.fs.largestCopy = max(d.fs.largestCopy, size)
+		isInSync := i < len(e.InSync)
 		switch {
 		case b.isLeaving(vol, h):
 			d.fs.pendingFreeBytes += size
-		case i < len(e.InSync) && e.Restoring == nil: // it is in sync, and has all its bytes
+		case isInSync && e.Restoring == nil: // it has all its bytes
 			d.volumeBytes += size
 			if movable && !r.Compacting {
 				d.copies = append(d.copies, movableCopy{
@@ -274,12 +282,13 @@ func (b *balancer) countStoredCopies(vol *Volume) (all bool) {
 			d.fs.expect(vol.finalBytes(h), size)
 		}
 	}
-	return all
+	return allReported
 }
 
+// isMovable reports whether the copies of vol may move for balance.
 func (b *balancer) isMovable(vol *Volume) bool {
-	switch e := vol.Entry; {
-	case e.State == volume.StateNew, e.State == volume.StateExpired, !b.needsNothing(vol):
+	switch {
+	case isNewOrExpired(vol.Entry), !b.needsNothing(vol):
 		return false
 	case vol.hasBadFiles(): // the old copy would be set aside, and free no space (rule R14)
 		return false
@@ -294,7 +303,8 @@ func (b *balancer) absentHolders(vol *Volume) []volume.Holder {
 	return slices.DeleteFunc(slices.Concat(vol.Entry.InSync, vol.Entry.Joining), isPresent)
 }
 
-// countAbsentCopies adds the copies of vol whose nodes are down to forRepairs.
+// countAbsentCopies keeps room for the repair of those copies of vol whose nodes are down. Any node without a copy may
+// have to take them, so their bytes are added to forRepairs of each such node.
 func (b *balancer) countAbsentCopies(vol *Volume) {
 	for _, h := range b.absentHolders(vol) {
 		for _, s := range b.all {
@@ -323,19 +333,25 @@ func (b *balancer) countIncomingCopies(vol *Volume) {
 	}
 }
 
-// emptiestDisk returns the disk of a node that gets its next copy, or nil if none can take one.
-// If source is on the same node, all disks on its file system are excluded.
+// emptiestDisk returns the disk of a node that gets its next copy, or nil if none can take one. source is the disk that
+// the copy moves away from, or nil.
 func (b *balancer) emptiestDisk(node volume.NodeID, kind volume.DiskType, source *disk) (best *disk) {
 	for _, d := range b.disksOf[node] {
-		if source != nil && d.node == source.node && d.fs == source.fs {
+		if source != nil && d.isSamePlaceAs(source) {
 			continue
 		}
-		if d.diskType == kind && d.acceptsCopy() && (best == nil || d.fullnessWith(0) < best.fullnessWith(0)) {
+		if d.diskType != kind || !d.acceptsCopy() {
+			continue
+		}
+		if best == nil || d.fullnessWith(0) < best.fullnessWith(0) {
 			best = d
 		}
 	}
 	return best
 }
+
+// isSamePlaceAs reports whether two disks are on one node and one file system, so that no copy moves between them.
+func (d *disk) isSamePlaceAs(other *disk) bool { return d.node == other.node && d.fs == other.fs }
 
 // planNextMove plans one move and counts it as made. Relieving a full disk comes first, then a nearly full one,
 // and last moving from a disk that is much fuller than another.
@@ -369,12 +385,14 @@ func (b *balancer) planNextMove() (cluster.ViewMove, bool) {
 // planMoveFrom plans a move from one disk to the emptiest other disk for which pick finds a copy. Of each node
 // it considers only the disk on which that node would put a new copy.
 func (b *balancer) planMoveFrom(from *disk, pick func(from, to *disk) *movableCopy) (cluster.ViewMove, bool) {
-	others := slices.DeleteFunc(slices.Clone(b.disks), func(d *disk) bool {
-		isSource := d.node == from.node && d.fs == from.fs
-		return d.diskType != from.diskType || isSource || d != b.emptiestDisk(d.node.ID, d.diskType, from)
-	})
-	slices.SortStableFunc(others, func(x, y *disk) int { return cmp.Compare(x.fullnessWith(0), y.fullnessWith(0)) })
-	for _, to := range others {
+	var targets []*disk
+	for _, d := range b.disks {
+		if d.diskType == from.diskType && d == b.emptiestDisk(d.node.ID, d.diskType, from) {
+			targets = append(targets, d)
+		}
+	}
+	slices.SortStableFunc(targets, func(x, y *disk) int { return cmp.Compare(x.fullnessWith(0), y.fullnessWith(0)) })
+	for _, to := range targets {
 		if c := pick(from, to); c != nil {
 			return b.recordMove(c, from, to), true
 		}
@@ -421,8 +439,7 @@ func (d *disk) restedBytes() (bytes int64) {
 }
 
 // pickForBalance picks the copy whose move from a disk to an emptier one makes the two most equally full. It returns
-// nil if they are even enough, or no move is allowed and worthwhile. moveBenefit discounts primaries and open volumes,
-// because moving them disturbs clients.
+// nil if they are even enough, or no move is allowed and worthwhile.
 func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 	imbalance := from.fullnessWith(0) - to.fullnessWith(0)
 	equalizing := bytesToEqualize(imbalance, from, to)
@@ -432,19 +449,14 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 		return nil
 	}
 	smallestMove := min(b.settings.VolumeLimit/minMoveDivisor, minGap)
-	// Open volumes leave such a difference, and their shards will even it out.
-	allGoIntoShards := b.settings.IntoShards && len(b.settings.Collections) == 0
-	isPassing := allGoIntoShards && equalizing < 2*b.volumeLimit(from) && imbalance < to.fullnessWith(0)
-	suits := func(c *movableCopy) bool {
-		overshoots := c.size > equalizing && !halvesImbalance(c.size, from, to)
-		awaitsShards := isPassing && c.vol.Entry.Coding == nil
-		return !c.moved && !c.vol.MovedRecently && !overshoots && !awaitsShards
-	}
+	wholeCopiesStay := b.shardsWillEvenOut(imbalance, from, to)
 	bestBenefit, suitableBytes := 0.0, int64(0)
 	copies := from.largestFirst()
 	for i := 0; i < len(copies) && copies[i].size >= smallestMove; i++ {
 		c := &copies[i]
-		if !suits(c) {
+		overshoots := c.size > equalizing && !halvesImbalance(c.size, from, to)
+		awaitsShards := wholeCopiesStay && c.vol.Entry.Coding == nil
+		if c.hasJustMoved() || overshoots || awaitsShards {
 			continue
 		}
 		suitableBytes += c.size
@@ -458,6 +470,18 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 	return best
 }
 
+// shardsWillEvenOut reports whether the imbalance between two disks will end without moves. Open volumes leave a small
+// imbalance, which ends when they go into shards.
+func (b *balancer) shardsWillEvenOut(imbalance float64, from, to *disk) bool {
+	allGoIntoShards := b.settings.IntoShards && len(b.settings.Collections) == 0
+	isUnderTwoVolumes := bytesToEqualize(imbalance, from, to) < 2*b.volumeLimit(from)
+	isUnderTwiceAsFull := imbalance < to.fullnessWith(0)
+	return allGoIntoShards && isUnderTwoVolumes && isUnderTwiceAsFull
+}
+
+// hasJustMoved reports whether a copy of the same volume moves in this plan, or has moved recently.
+func (c *movableCopy) hasJustMoved() bool { return c.moved || c.vol.MovedRecently }
+
 // bytesToEqualize returns how many bytes must move to end an imbalance between two disks.
 func bytesToEqualize(imbalance float64, from, to *disk) int64 {
 	closedByOneByte := 1/from.capacity() + 1/to.capacity()
@@ -469,13 +493,17 @@ func bytesToEqualize(imbalance float64, from, to *disk) int64 {
 func halvesImbalance(n int64, from, to *disk) bool {
 	most, least := from.fullnessWith(0), to.fullnessWith(0)
 	fromAfter, toAfter := from.fullnessWith(-n), to.fullnessWith(n)
-	return math.Abs(fromAfter-toAfter) <= (most-least)/2 && fromAfter >= least && toAfter <= most
+	isHalved := math.Abs(fromAfter-toAfter) <= (most-least)/2
+	staysInRange := fromAfter >= least && toAfter <= most
+	return isHalved && staysInRange
 }
 
-// moveBenefit returns by how many bytes a move of c brings two disks closer to being equal, times its weight.
-// Moving equalizing bytes would make them equal, so what a larger copy has beyond that counts against it.
+// moveBenefit rates a move of c between two disks that a move of equalizing bytes would make equal. The benefit is the
+// bytes by which they get closer to that, times the weight of c.
 func (c *movableCopy) moveBenefit(equalizing int64) float64 {
-	return c.weight * float64(min(c.size, 2*equalizing-c.size))
+	overshoot := max(c.size-equalizing, 0)
+	closer := min(c.size, equalizing) - overshoot
+	return c.weight * float64(closer)
 }
 
 // moveWeight returns the factor by which the benefit of moving copy h is reduced, because the move disturbs.
@@ -502,14 +530,22 @@ func (b *balancer) isBarred(from *disk, s *candidate) bool {
 	return barred
 }
 
-// mayMove reports whether c may move between two disks. Each volume moves at most once. The
-// other disk must not become nearly full, unless it stays less full than this one. It must also keep the space
-// for another volume, or the next uploads would fill it and send a copy back; and that for repairs.
+// mayMove reports whether c may move between two disks. Each volume moves at most once.
 func (b *balancer) mayMove(c *movableCopy, from, to *disk) bool {
-	kept := max(c.size, to.fs.largestCopy) + b.forRepairs[to.node]
-	usage, usageLimit := to.fsUsageWith(c.size), max(highWatermark, from.fsUsageWith(-c.size))
-	fits := usage <= usageLimit && to.spareWith(c.size+c.indexBytes) >= kept
-	return !c.moved && !c.vol.MovedRecently && (from.fs == to.fs || fits) && b.mayHoldInstead(to.node, c)
+	if c.hasJustMoved() {
+		return false
+	}
+	hasRoom := from.fs == to.fs || b.fitsOnTarget(c, from, to)
+	return hasRoom && b.mayHoldInstead(to.node, c)
+}
+
+// fitsOnTarget reports whether the disk to has room for the copy c. It must not become nearly full, unless it stays
+// less full than the source. It must keep the space for repairs, and for another volume: otherwise the next uploads
+// would fill it, and send a copy back.
+func (b *balancer) fitsOnTarget(c *movableCopy, from, to *disk) bool {
+	usageLimit := max(highWatermark, from.fsUsageWith(-c.size))
+	keptBytes := max(c.size, to.fs.largestCopy) + b.forRepairs[to.node]
+	return to.fsUsageWith(c.size) <= usageLimit && to.spareWith(c.size+c.indexBytes) >= keptBytes
 }
 
 // mayHoldInstead reports whether the copy c may move to node s: the volume's placement must
@@ -581,31 +617,38 @@ func (b *balancer) markMoved(e *volume.Entry) {
 
 // fullnessByType returns, for each disk type, the emptiest and the fullest node and disk.
 func (b *balancer) fullnessByType() (out []cluster.ViewSpread) {
-	type total struct{ held, room float64 }
-	nodes := map[volume.DiskType]map[volume.NodeID]*total{}
-	disks := map[volume.DiskType][]cluster.ViewFullness{}
+	byType := map[volume.DiskType][]*disk{}
 	for _, d := range b.disks {
-		if nodes[d.diskType] == nil {
-			nodes[d.diskType] = map[volume.NodeID]*total{}
-		}
-		t := nodes[d.diskType][d.node.ID]
-		if t == nil {
-			t = &total{}
-			nodes[d.diskType][d.node.ID] = t
-		}
-		t.held += float64(d.volumeBytes)
-		t.room += d.capacity()
-		ofDisk := cluster.ViewFullness{Node: d.node.ID, Dir: d.dirs[0].Dir, Full: d.fullnessWith(0)}
-		disks[d.diskType] = append(disks[d.diskType], ofDisk)
+		byType[d.diskType] = append(byType[d.diskType], d)
 	}
-	for kind, totals := range nodes {
-		var all []cluster.ViewFullness
-		for id, t := range totals {
-			all = append(all, cluster.ViewFullness{Node: id, Full: t.held / t.room})
-		}
-		out = append(out, cluster.ViewSpread{Disk: kind, Nodes: fullnessRange(all), Disks: fullnessRange(disks[kind])})
+	for kind, disks := range byType {
+		out = append(out, cluster.ViewSpread{
+			Disk:  kind,
+			Nodes: fullnessRange(fullnessOfNodes(disks)),
+			Disks: fullnessRange(fullnessOfDisks(disks)),
+		})
 	}
 	slices.SortFunc(out, func(a, b cluster.ViewSpread) int { return cmp.Compare(a.Disk, b.Disk) })
+	return out
+}
+
+func fullnessOfDisks(disks []*disk) (out []cluster.ViewFullness) {
+	for _, d := range disks {
+		out = append(out, cluster.ViewFullness{Node: d.node.ID, Dir: d.dirs[0].Dir, Full: d.fullnessWith(0)})
+	}
+	return out
+}
+
+// fullnessOfNodes returns for each node how full its disks among these are together, in no order.
+func fullnessOfNodes(disks []*disk) (out []cluster.ViewFullness) {
+	held, capacity := map[volume.NodeID]float64{}, map[volume.NodeID]float64{}
+	for _, d := range disks {
+		held[d.node.ID] += float64(d.volumeBytes)
+		capacity[d.node.ID] += d.capacity()
+	}
+	for id := range held {
+		out = append(out, cluster.ViewFullness{Node: id, Full: held[id] / capacity[id]})
+	}
 	return out
 }
 
@@ -635,44 +678,61 @@ func PendingWork(v View, settings Settings) (repair, drain bool) {
 	p := newPlanner(v, settings)
 	for vol := range v.eachVolume {
 		if !p.needsNothing(vol) {
-			r, d := p.pendingWork(vol)
-			repair = repair || r
-			drain = drain || d
+			work := p.pendingWork(vol)
+			repair = repair || work == pendingRepair
+			drain = drain || work == pendingDrain
 		}
 	}
 	return repair, drain
 }
 
-// pendingWork is PendingWork for one volume: it reports whether vol is getting a new copy, or could get one now. That
-// is a drain if one of its copies is being drained, and otherwise a repair, unless the copy only moves for balance.
-func (p *planner) pendingWork(vol *Volume) (repair, drain bool) {
+// pendingKind is the work on one volume that moves for balance wait for.
+type pendingKind int
+
+const (
+	pendingNothing pendingKind = iota
+	pendingRepair
+	pendingDrain
+)
+
+// pendingWork is PendingWork for one volume. It says for what vol is getting a new copy, or could get one now.
+func (p *planner) pendingWork(vol *Volume) pendingKind {
 	e := vol.Entry
+	holders := slices.Concat(e.InSync, e.Joining)
+	isGivenUp := func(h volume.Holder) bool { return p.willNotReturn(vol, h) || vol.isBad(h) }
+	remaining := slices.DeleteFunc(holders, isGivenUp)
+	isDown := func(h volume.Holder) bool { return !p.isAlive(h) }
+	isDrained := func(h volume.Holder) bool { return p.beingDrained(vol, h) }
 	switch {
 	case e.Unsure, e.Adopting(): // its copies are not settled yet, so moves wait as for a repair
-		return true, false
-	case e.State == volume.StateNew, e.State == volume.StateExpired: // such a volume is not repaired
-		return false, false
+		return pendingRepair
+	case isNewOrExpired(e): // such a volume is not repaired
+		return pendingNothing
+	case slices.ContainsFunc(remaining, isDown): // that copy will be back or be replaced
+		return pendingRepair
+	case !p.getsNewCopy(vol, remaining):
+		return pendingNothing
+	case slices.ContainsFunc(remaining, isDrained):
+		return pendingDrain
+	case len(e.Leaving) > 0 && !isChangingReplication(e): // the new copy only serves a move for balance
+		return pendingNothing
 	}
-	missing := e.Spec.Placement.Copies() // the loop subtracts each copy that stays
-	var isCatchingUp, isDrained bool
-	for _, h := range slices.Concat(e.InSync, e.Joining) {
-		switch {
-		case p.isOverdue(h), vol.isBad(h), !p.isAlive(h) && p.beingDrained(vol, h): // it is not waited for
-		case !p.isAlive(h): // it will be back or be replaced, and either counts as a repair
-			return true, false
-		case p.beingDrained(vol, h):
-			isDrained = true
-		case !slices.Contains(e.Leaving, h):
-			missing--
-			r := vol.exactReport(h)
-			waitsForRoom := r != nil && r.NoRoom
-			isCatchingUp = isCatchingUp || slices.Contains(e.Joining, h) && !waitsForRoom
+	return pendingRepair
+}
+
+// getsNewCopy reports whether one of these holders of vol is catching up, or too few of them stay and a node can take
+// a further copy. A copy that joins on a full disk does not count as catching up.
+func (p *planner) getsNewCopy(vol *Volume, holders []volume.Holder) bool {
+	staying := 0
+	for _, h := range holders {
+		if p.isLeaving(vol, h) {
+			continue
 		}
+		if slices.Contains(vol.Entry.Joining, h) && !vol.isOnFullDisk(h) {
+			return true
+		}
+		staying++
 	}
 	const detailed = false
-	getsCopy := isCatchingUp || missing > 0 && p.whyNoDestination(vol, detailed) == ""
-	isMove := len(e.Leaving) > 0 && !isChangingReplication(e) // a copy for a new replication counts as a repair
-	repair = getsCopy && !isDrained && !isMove
-	drain = getsCopy && isDrained
-	return repair, drain
+	return staying < vol.Entry.Spec.Placement.Copies() && p.whyNoDestination(vol, detailed) == ""
 }

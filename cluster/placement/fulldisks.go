@@ -15,8 +15,9 @@ const indexBytesPerFile = 32
 // spareWith returns how many bytes of new files the disk would take with a further copy of n bytes. That is
 // negative if it would be full.
 func (d *disk) spareWith(n int64) int64 {
-	room := max(d.fs.largestCopy, n)
-	return d.fs.freeBytes + d.fs.pendingFreeBytes - n - d.fs.minFreeBytes - room
+	free := d.fs.freeBytes + d.fs.pendingFreeBytes - n
+	forCompaction := max(d.fs.largestCopy, n)
+	return free - d.fs.minFreeBytes - forCompaction
 }
 
 // missingBytes returns how many bytes have yet to leave a full disk until it takes new files; 0 if it is not full.
@@ -24,8 +25,10 @@ func (d *disk) missingBytes() int64 {
 	if !d.fs.isFull {
 		return 0
 	}
-	atLeast := 1 - d.fs.pendingFreeBytes // the node reports the disk as full, even if spareWith finds room
-	return max(-d.spareWith(0), atLeast, 0)
+	deficit := -d.spareWith(0)
+	// The node reports the disk as full. So even without a deficit, at least one byte more must leave than arrives.
+	untilItShrinks := 1 - d.fs.pendingFreeBytes
+	return max(deficit, untilItShrinks, 0)
 }
 
 // pickForSpace picks the copy whose move off a full disk leaves the most space on both disks. It returns nil
@@ -39,12 +42,13 @@ func (b *balancer) pickForSpace(from, to *disk) (best *movableCopy) {
 	copies := from.largestFirst()
 	for i := range copies {
 		c := &copies[i]
-		left := to.spareWith(c.size+c.indexBytes) - b.forRepairs[to.node]
+		left := to.spareWith(c.size+c.indexBytes) - b.forRepairs[to.node] // on the target, after the move
 		if c.moved || left <= 0 || !b.mayHoldInstead(to.node, c) {
 			continue
 		}
 		movableBytes += c.size
-		if spare := min(c.size-missing, left); best == nil || spare > bestSpare {
+		leftOnSource := c.size - missing
+		if spare := min(leftOnSource, left); best == nil || spare > bestSpare {
 			best, bestSpare = c, spare
 		}
 	}

@@ -21,19 +21,22 @@ func BalancePrimaries(v View, settings Settings, inCooldown func(volume.ID) bool
 	bestGain := 0
 	for vol := range v.eachVolume {
 		e := vol.Entry
-		isInUse := e.State != volume.StateNew && e.State != volume.StateExpired && e.Restoring == nil
+		isInUse := !isNewOrExpired(e) && e.Restoring == nil
 		if !isInUse || inCooldown(e.Volume) || !p.needsNothing(vol) {
 			continue
 		}
 		for _, h := range e.InSync {
-			gain := counts.gainOfHandOver(e, h.Node)
-			if gain > bestGain && p.byID[h.Node].acceptsCopies() && vol.isHealthy(h) && !vol.reportFor(h).NoRoom {
+			if gain := counts.gainOfHandOver(e, h.Node); gain > bestGain && p.suitsAsPrimary(vol, h) {
 				bestGain = gain
 				best, ok = HandOver{Volume: e.Volume, Epoch: e.Epoch, From: e.Primary, To: h.Node}, true
 			}
 		}
 	}
 	return best, ok
+}
+
+func (p *planner) suitsAsPrimary(vol *Volume, h volume.Holder) bool {
+	return p.byID[h.Node].acceptsCopies() && vol.isHealthy(h) && !vol.isOnFullDisk(h)
 }
 
 // primaryCounts says how many volumes each node leads. Open volumes are counted apart from the others.
@@ -59,15 +62,15 @@ func (c primaryCounts) ofVolumesLike(e *volume.Entry) map[volume.NodeID]int {
 	return c.ofOthers
 }
 
-// gainOfHandOver rates making successor the primary of e; 0 means that it is not worth it. Evening out a route and its
-// reverse comes first, and no other hand-over undoes that. Otherwise the gain is how many more volumes the primary
-// leads, if that is more than one and more than a tenth.
+// gainOfHandOver rates making successor the primary of e; 0 means that it is not worth it. The gain is how many more
+// volumes the primary leads than the successor, if that is more than one and more than a tenth. But routes count
+// first, since a hand-over turns the route of e into its reverse.
 func (c primaryCounts) gainOfHandOver(e *volume.Entry, successor volume.NodeID) int {
 	if r, hasRoute := routeOf(e); hasRoute {
 		switch surplus := c.routes.surplus(r); {
-		case surplus < 1:
+		case surplus < 1: // the route and its reverse would become less even
 			return 0
-		case surplus > 1 && successor == r.follower:
+		case surplus > 1 && successor == r.follower: // they would become more even
 			return math.MaxInt
 		}
 	}

@@ -196,6 +196,25 @@ func (p *planner) isOverdue(h volume.Holder) bool {
 	return s != nil && s.countsAsLost(p.settings)
 }
 
+// willNotReturn reports whether the node of h is down and not waited for: it counts as lost, or h is being drained.
+func (p *planner) willNotReturn(vol *Volume, h volume.Holder) bool {
+	if p.isAlive(h) {
+		return false
+	}
+	return p.isOverdue(h) || p.beingDrained(vol, h)
+}
+
+// isOnFullDisk reports whether the node of h reports that the disk of that copy has no room.
+func (vol *Volume) isOnFullDisk(h volume.Holder) bool {
+	r := vol.exactReport(h)
+	return r != nil && r.NoRoom
+}
+
+// isNewOrExpired reports whether the volume e is not in use yet, or no longer. Such a volume gets no repairs or moves.
+func isNewOrExpired(e *volume.Entry) bool {
+	return e.State == volume.StateNew || e.State == volume.StateExpired
+}
+
 // spacePatience is how long a joining copy has to catch up after its disk has become full. Most copies
 // lack only the deletions since then, for which a full disk has room.
 const spacePatience = time.Minute
