@@ -43,16 +43,30 @@ func (s *candidate) hasFreeSlot(disk volume.DiskType) bool {
 func (s *candidate) acceptsCopies() bool { return s.Ready && !s.Drain.Node }
 
 func (s *candidate) dirTakesCopies(d volume.DiskReport) bool {
-	return d.Fenced == "" && !d.Missing && d.Used < d.Max && !s.Drain.Has(d.Dir)
+	return s.dirTakesData(d) && d.Used < d.Max
 }
 
-// mayHold reports whether the build of the node knows the collection of spec (rule N7).
+// dirTakesData reports whether the directory d of s can be written, and is not being drained. It may lack a free slot.
+func (s *candidate) dirTakesData(d volume.DiskReport) bool {
+	return d.Fenced == "" && !d.Missing && !s.Drain.Has(d.Dir)
+}
+
+// mayHold reports whether the node may hold volumes of spec. A build from before S3 may not hold those of a reserved
+// collection (rule N7).
 func (s *candidate) mayHold(spec volume.Spec) bool {
 	return !s.PredatesS3 || !volume.IsReserved(spec.Collection)
 }
 
 // isStaying reports whether the node belongs to the cluster's future, even if it is down now.
 func (s *candidate) isStaying() bool { return !s.Drain.Node && !s.Replaced }
+
+// mayBecomeReady reports whether the node is down or starting, and is expected to take copies later.
+func (s *candidate) mayBecomeReady() bool { return !s.Ready && s.isStaying() }
+
+// hasFullDir reports whether any directory of the node is full.
+func (s *candidate) hasFullDir() bool {
+	return slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Full })
+}
 
 // candidates counts the load of every node of a view. All choices of one plan share it, so that
 // each takes the earlier ones into account.
@@ -84,7 +98,7 @@ func newCandidates(v View) *candidates {
 		s := &candidate{Node: n, freeSlots: map[volume.DiskType]int{}}
 		for _, d := range n.Disks {
 			c.smallestLimit = d.VolumeLimit(c.smallestLimit)
-			if d.Fenced == "" && !d.Missing && !n.Drain.Has(d.Dir) {
+			if s.dirTakesData(d) {
 				s.freeSlots[d.Disk] += d.Max - d.Used
 			}
 		}
@@ -147,11 +161,12 @@ func (c *candidates) countCopyInSync(s *candidate, vol *Volume, h volume.Holder)
 	}
 }
 
+// countJoiningCopy adds the joining copy h of vol to the load of its node s.
 func (c *candidates) countJoiningCopy(s *candidate, vol *Volume, h volume.Holder) {
 	e := vol.Entry
 	s.copies++
-	// It is no work for its node while it waits for a rewrite or for more shards, or has failed.
-	if !vol.hasUnrepairableShards() && !c.hasTooFewShards(vol) && !vol.isBad(h) {
+	cannotAdvance := vol.hasUnrepairableShards() || c.hasTooFewShards(vol) || vol.isBad(h)
+	if !cannotAdvance {
 		s.joining++
 		s.incoming += vol.bytesToArrive(h)
 		if e.Coding == nil {
@@ -161,8 +176,11 @@ func (c *candidates) countJoiningCopy(s *candidate, vol *Volume, h volume.Holder
 	if h.Node == e.Primary {
 		s.primaries++
 	}
-	movesWithinNode := volume.HasNode(e.InSync, h.Node)
-	if vol.reportFrom(h.Node) == nil || movesWithinNode && vol.exactReport(h) == nil {
+	isReported := vol.reportFrom(h.Node) != nil
+	if movesWithinNode := volume.HasNode(e.InSync, h.Node); movesWithinNode { // a report on the old copy does not count
+		isReported = vol.exactReport(h) != nil
+	}
+	if !isReported { // the node's reports do not show its slot as used yet
 		s.freeSlots[c.diskTypeOf(s, e)]--
 	}
 }
@@ -194,9 +212,8 @@ func ChooseNodes(v View, req GrowRequest) ([]volume.NodeID, error) {
 	return newCandidates(v).chooseNodes(req)
 }
 
-// chooseNodes picks the nodes for one new volume, the primary first; see ChooseNodes. It tries
-// the roomiest nodes, those with spare space, then all nodes with a free slot, then fewer nodes than the placement
-// asks for if the others are only down.
+// chooseNodes picks the nodes for one new volume, the primary first; see ChooseNodes. It tries the roomiest nodes,
+// then those with spare space, then all with a free slot. Last it tries fewer nodes than the placement asks for.
 func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	if nodes := c.findFullLayout(req, c.roomiestFor(req.Spec)); nodes != nil {
 		return nodes, nil
@@ -209,22 +226,36 @@ func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	if nodes := c.findFullLayout(req, hasSlot); nodes != nil {
 		return nodes, nil
 	}
-	othersAreFull := c.findFullLayout(req, (*candidate).acceptsCopies) != nil
-	availableLater := func(s *candidate) bool {
-		return hasSlot(s) || !s.Alive && s.isStaying() && (!othersAreFull || s.mayReturnWithRoom(req.Spec.Disk))
-	}
-	if c.findFullLayout(req, availableLater) != nil {
-		if nodes := c.findPartialLayout(req, hasSlot, availableLater); nodes != nil {
-			return nodes, nil
-		}
+	if nodes := c.chooseFewerNodes(req, hasSlot); nodes != nil {
+		return nodes, nil
 	}
 	return nil, c.errNoLayout(req)
 }
 
-// mayReturnWithRoom reports whether a node that is down had room at its last report. A host without a report counts as
-// having room. A host's disk without one does not: by default its store refuses uploads that get a single copy.
+// chooseFewerNodes picks the usable nodes for a new volume whose other copies can follow on nodes that are down now.
+// It returns nil if there are no such nodes.
+func (c *candidates) chooseFewerNodes(req GrowRequest, usable func(*candidate) bool) []volume.NodeID {
+	// If enough nodes are up, they only lack room. A node that is down then helps only if it brings some.
+	lacksOnlyRoom := c.findFullLayout(req, (*candidate).acceptsCopies) != nil
+	availableLater := func(s *candidate) bool {
+		mayReturn := !s.Alive && s.isStaying()
+		if lacksOnlyRoom {
+			mayReturn = mayReturn && s.mayReturnWithRoom(req.Spec.Disk)
+		}
+		return usable(s) || mayReturn
+	}
+	if c.findFullLayout(req, availableLater) == nil {
+		return nil
+	}
+	return c.findPartialLayout(req, usable, availableLater)
+}
+
+// mayReturnWithRoom reports whether a node that is down may have a free slot when it is back. Its last report decides.
+// Without a report, a node that is a whole host counts as having room. A node that is one disk of a host does not,
+// because by default its store refuses uploads that get a single copy.
 func (s *candidate) mayReturnWithRoom(disk volume.DiskType) bool {
-	return s.freeSlots[disk] > 0 || len(s.Disks) == 0 && !s.OnDisk
+	isUnreportedHost := len(s.Disks) == 0 && !s.OnDisk
+	return s.freeSlots[disk] > 0 || isUnreportedHost
 }
 
 // findFullLayout returns a node for every copy that the placement of req asks for, the primary first, or nil
@@ -252,19 +283,22 @@ func (c *candidates) findFullLayout(req GrowRequest, usable func(*candidate) boo
 	return nil
 }
 
-// pickAround returns anchor, and the first of among that give the other copies of p their places. They may be too few.
+// pickAround returns the nodes for a volume with placement p and its primary on anchor. After anchor come other nodes
+// of its rack, nodes of other racks, and nodes of other data centers. Of among it takes the first that fit. The result
+// is shorter than p asks for if too few do.
 func (c *candidates) pickAround(anchor *candidate, p volume.Placement, among []*candidate) []volume.NodeID {
 	otherDCs, otherRacks, otherNodes := p.Digits()
-	inSameRack := func(s *candidate) (any, bool) { return s.ID, s.ID != anchor.ID && s.zone() == anchor.zone() }
-	inOtherRack := func(s *candidate) (any, bool) {
-		return s.Rack, s.DataCenter == anchor.DataCenter && s.Rack != anchor.Rack
-	}
-	inOtherDC := func(s *candidate) (any, bool) { return s.DataCenter, s.DataCenter != anchor.DataCenter }
+	inSameRack := func(s *candidate) bool { return s.ID != anchor.ID && s.zone() == anchor.zone() }
+	inOtherRack := func(s *candidate) bool { return s.DataCenter == anchor.DataCenter && s.Rack != anchor.Rack }
+	inOtherDC := func(s *candidate) bool { return s.DataCenter != anchor.DataCenter }
+	onePerNode := func(s *candidate) string { return string(s.ID) }
+	onePerRack := func(s *candidate) string { return s.Rack }
+	onePerDC := func(s *candidate) string { return s.DataCenter }
 	return slices.Concat(
 		[]volume.NodeID{anchor.ID},
-		c.pickDistinct(among, otherNodes, inSameRack),
-		c.pickDistinct(among, otherRacks, inOtherRack),
-		c.pickDistinct(among, otherDCs, inOtherDC),
+		pickDistinct(among, otherNodes, inSameRack, onePerNode),
+		pickDistinct(among, otherRacks, inOtherRack, onePerRack),
+		pickDistinct(among, otherDCs, inOtherDC, onePerDC),
 	)
 }
 
@@ -277,24 +311,25 @@ func (r GrowRequest) preferRequester(primaries []*candidate) {
 	}
 	best, requester := primaries[0], primaries[i]
 	allGetACopy := len(primaries) == r.Spec.Placement.Copies()
-	if compareForPrimary(best, requester) == 0 || allGetACopy && best.specCopies == requester.specCopies {
+	isEquallyLoaded := compareForPrimary(best, requester) == 0
+	spreadsSpecEqually := allGetACopy && best.specCopies == requester.specCopies
+	if isEquallyLoaded || spreadsSpecEqually {
 		copy(primaries[1:i+1], primaries[:i])
 		primaries[0] = requester
 	}
 }
 
-// pickDistinct returns the first n candidates that want accepts. want also returns a key, such as the rack,
-// and no two of the chosen have the same one.
-func (c *candidates) pickDistinct(
-	among []*candidate, n int, want func(*candidate) (key any, ok bool),
+// pickDistinct returns the first n candidates that fit, and of which no two are in the same place, such as a rack.
+func pickDistinct(
+	among []*candidate, n int, fits func(*candidate) bool, placeOf func(*candidate) string,
 ) (ids []volume.NodeID) {
-	seen := map[any]bool{}
+	taken := map[string]bool{}
 	for _, s := range among {
 		if len(ids) == n {
 			break
 		}
-		if key, ok := want(s); ok && !seen[key] {
-			seen[key] = true
+		if fits(s) && !taken[placeOf(s)] {
+			taken[placeOf(s)] = true
 			ids = append(ids, s.ID)
 		}
 	}
@@ -305,17 +340,14 @@ func (c *candidates) pickDistinct(
 // usable nodes as can be part of a full layout once the nodes that are availableLater are back. It returns nil
 // if these are too few for req.
 func (c *candidates) findPartialLayout(req GrowRequest, usable, availableLater func(*candidate) bool) []volume.NodeID {
-	var nodes []volume.NodeID
-	p := req.Spec.Placement
-	fits := func(nodes []volume.NodeID) bool {
-		return slices.ContainsFunc(nodes, func(anchor volume.NodeID) bool {
-			return c.fitsAround(p, nodes, anchor) && c.hasLayoutAround(p, anchor, availableLater)
-		})
-	}
 	nodesByLoad := slices.Clone(c.all)
 	c.sortNodes(nodesByLoad, compareForPrimary)
+	var nodes []volume.NodeID
 	for _, s := range nodesByLoad {
-		if usable(s) && (len(nodes) > 0 || req.allowsPrimary(s)) && fits(append(nodes, s.ID)) {
+		if wouldBePrimary := len(nodes) == 0; wouldBePrimary && !req.allowsPrimary(s) {
+			continue
+		}
+		if usable(s) && c.isStartOfLayout(req.Spec.Placement, append(nodes, s.ID), availableLater) {
 			nodes = append(nodes, s.ID)
 		}
 	}
@@ -323,6 +355,14 @@ func (c *candidates) findPartialLayout(req GrowRequest, usable, availableLater f
 		return nil
 	}
 	return nodes
+}
+
+// isStartOfLayout reports whether nodes are part of a full layout of p on the usable nodes, with its primary in the
+// rack of one of them.
+func (c *candidates) isStartOfLayout(p volume.Placement, nodes []volume.NodeID, usable func(*candidate) bool) bool {
+	return slices.ContainsFunc(nodes, func(anchor volume.NodeID) bool {
+		return c.fitsAround(p, nodes, anchor) && c.hasLayoutAround(p, anchor, usable)
+	})
 }
 
 // fitsPlacement reports whether nodes can be part of a full layout of p.
@@ -354,7 +394,8 @@ func (c *candidates) fitsAround(p volume.Placement, nodes []volume.NodeID, ancho
 		}
 	}
 	oneCopyInEach := len(racks)+len(dcs) == len(nodes)-same
-	return oneCopyInEach && same <= 1+otherNodes && len(racks) <= otherRacks && len(dcs) <= otherDCs
+	isWithinPlacement := same <= 1+otherNodes && len(racks) <= otherRacks && len(dcs) <= otherDCs
+	return oneCopyInEach && isWithinPlacement
 }
 
 // canCompleteLayout reports whether other usable nodes make a full layout of p with nodes.
@@ -401,11 +442,13 @@ func (c *candidates) chooseExtraNode(
 		if !eligible(s) || isTaken || !isBetter(s, best) {
 			continue
 		}
-		switch with := append(slices.Clip(nodes), s.ID); {
-		case !c.fitsPlacement(spec.Placement, with):
-		case isLastCopy || c.canCompleteLayout(spec.Placement, with, eligible):
+		extended := append(slices.Clip(nodes), s.ID)
+		if !c.fitsPlacement(spec.Placement, extended) {
+			continue
+		}
+		if isLastCopy || c.canCompleteLayout(spec.Placement, extended, eligible) {
 			best = s
-		case isBetter(s, bestDeadEnd):
+		} else if isBetter(s, bestDeadEnd) {
 			bestDeadEnd = s
 		}
 	}
@@ -447,9 +490,8 @@ func compareForPrimary(a, b *candidate) int {
 	)
 }
 
-// compareForCopy orders nodes for another copy. Of two nodes that hold equally many, the one
-// with more primaries comes first: the other will get the next primary, and would hold more
-// then.
+// compareForCopy orders nodes for a copy that is not the primary. Of two nodes with equally many copies, it prefers the
+// one with more primaries. The node with fewer will get the next primary, so their copies stay even.
 func compareForCopy(a, b *candidate) int {
 	return cmp.Or(
 		cmp.Compare(a.specCopies, b.specCopies),
@@ -458,7 +500,7 @@ func compareForCopy(a, b *candidate) int {
 	)
 }
 
-// allowsPrimary reports whether the primary may be there.
+// allowsPrimary reports whether s is in the location that r asks for the primary.
 func (r GrowRequest) allowsPrimary(s *candidate) bool {
 	return (r.Node == "" || r.Node == s.ID) &&
 		(r.DataCenter == "" || r.DataCenter == s.DataCenter) &&
@@ -540,8 +582,13 @@ func (n nodeTally) describeOthers() string {
 // volume.ErrUnsatisfiable.
 func (c *candidates) shortageKind(req GrowRequest) error {
 	disk := req.Spec.Disk
-	availableLater := func(s *candidate) bool { return !s.Ready && s.isStaying() || s.hasFreeSlot(disk) }
-	mayHaveDiskType := func(s *candidate) bool { return !s.Replaced && (!s.Ready || s.hasDirOfType(disk)) }
+	availableLater := func(s *candidate) bool { return s.mayBecomeReady() || s.hasFreeSlot(disk) }
+	mayHaveDiskType := func(s *candidate) bool {
+		if s.Replaced {
+			return false
+		}
+		return !s.Ready || s.hasDirOfType(disk) // the disks of a node that is not ready are not known
+	}
 	switch {
 	case len(c.all) == 0, c.hasUnknownLocation(), c.findFullLayout(req, availableLater) != nil:
 		return ErrAway
@@ -559,8 +606,8 @@ func (c *candidates) hasUnknownLocation() bool {
 	return slices.ContainsFunc(c.all, (*candidate).locationUnknown)
 }
 
-// locationUnknown reports whether the node is known only as a holder, so that it may be in any
-// rack. One that is drained or replaced does not count, since nothing may wait for it.
+// locationUnknown reports whether the node is down, and the leader knows nothing of it but its id. It may then be in
+// any rack. A node that is drained or replaced does not count, since nothing may wait for it.
 func (s *candidate) locationUnknown() bool {
 	return !s.Alive && s.isStaying() && s.Node.Node == volume.Node{ID: s.ID}
 }
@@ -613,13 +660,9 @@ func describePlacement(p volume.Placement) string {
 func PlaceVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 	c := newCandidates(v)
 	routes := routeCounts{}
-	for _, e := range v.openVolumes(req.Spec) { // nodes with few open volumes of this spec are chosen first
+	for _, e := range v.openVolumes(req.Spec) {
 		routes.add(e)
-		for _, h := range e.InSync {
-			if s := c.byID[h.Node]; s != nil {
-				s.specCopies++
-			}
-		}
+		c.countSpecCopies(e)
 	}
 	var out [][]volume.NodeID
 	for len(out) < n {
@@ -631,16 +674,33 @@ func PlaceVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 			break
 		}
 		if hasRoutes(req.Spec) && len(nodes) == 2 {
-			reverseIsRarer := routes.surplus(route{req.Spec, nodes[0], nodes[1]}) > 0
-			if reverseIsRarer && req.allowsPrimary(c.byID[nodes[1]]) {
-				slices.Reverse(nodes)
-			}
-			routes[route{req.Spec, nodes[0], nodes[1]}]++
+			r := c.rarerRoute(req, nodes, routes)
+			routes[r]++
+			nodes = []volume.NodeID{r.primary, r.follower}
 		}
 		c.reserveVolume(nodes, req.Spec.Disk)
 		out = append(out, nodes)
 	}
 	return out, nil
+}
+
+// countSpecCopies counts the copies of e, an open volume of the planned spec. Nodes with few of these are chosen first.
+func (c *candidates) countSpecCopies(e *volume.Entry) {
+	for _, h := range e.InSync {
+		if s := c.byID[h.Node]; s != nil {
+			s.specCopies++
+		}
+	}
+}
+
+// rarerRoute returns the route for a new volume on a pair of nodes. The first node leads, unless fewer volumes have the
+// reverse route, and req allows the second node as the primary.
+func (c *candidates) rarerRoute(req GrowRequest, pair []volume.NodeID, routes routeCounts) route {
+	r := route{req.Spec, pair[0], pair[1]}
+	if routes.surplus(r) > 0 && req.allowsPrimary(c.byID[r.follower]) {
+		return r.reversed()
+	}
+	return r
 }
 
 // openVolumes lists the open volumes of spec, at rest or not, in no order.

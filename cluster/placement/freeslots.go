@@ -22,14 +22,17 @@ const (
 // again. A quarter of the limit must be free, so that it stays open for a while.
 func (p *planner) shouldReopen(vol *Volume) bool {
 	e := vol.Entry
-	wasCompacted := e.Generation > 0
-	staysClosed := e.Adopted() || e.Coding != nil || e.Form == volume.FormShards
-	if e.State != volume.StateFull || !wasCompacted || staysClosed || p.goesIntoShardsInstead(vol) {
+	if wasCompacted := e.Generation > 0; e.State != volume.StateFull || !wasCompacted {
 		return false
 	}
-	h, _, _ := e.Holder(e.Primary)
-	r := vol.exactReport(h)
-	if r == nil || r.State != volume.CopyHealthy || r.Generation != e.Generation {
+	staysClosed := e.Adopted() || e.Coding != nil || e.Form == volume.FormShards
+	if staysClosed || p.goesIntoShardsInstead(vol) {
+		return false
+	}
+	primary, _, _ := e.Holder(e.Primary)
+	r := vol.exactReport(primary)
+	showsNewSize := r != nil && r.State == volume.CopyHealthy && r.Generation == e.Generation
+	if !showsNewSize {
 		return false
 	}
 	hasQuarterFree := r.Size <= p.sizeLimit(vol)/4*3
@@ -44,8 +47,8 @@ func (vol *Volume) isEmptyCopy(h volume.Holder) bool {
 // allCopiesEmpty reports whether all the copies that vol should have are in sync and empty.
 func (vol *Volume) allCopiesEmpty() bool {
 	e := vol.Entry
-	return len(e.Joining) == 0 && len(e.InSync) >= e.Spec.Placement.Copies() &&
-		!slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return !vol.isEmptyCopy(h) })
+	hasAllCopies := len(e.Joining) == 0 && len(e.InSync) >= e.Spec.Placement.Copies()
+	return hasAllCopies && isTrueOfAll(e.InSync, vol.isEmptyCopy)
 }
 
 // closedAsEmpty reports whether vol was closed because it is empty, not because its files expired.
@@ -61,16 +64,17 @@ func (vol *Volume) closedAsEmpty() bool {
 // back into use.
 func (vol *Volume) emptyTransition() (next volume.State, remove bool, why string) {
 	e := vol.Entry
-	earlier := func(c Copy) bool { return c.Report.Epoch != e.Epoch }
-	switch {
-	case vol.allCopiesEmpty() && vol.primaryStoppedWrites() && !slices.ContainsFunc(vol.Copies, earlier):
+	isOfThisEpoch := func(c Copy) bool { return c.Report.Epoch == e.Epoch }
+	takesNoWrites := vol.primaryStoppedWrites() && isTrueOfAll(vol.Copies, isOfThisEpoch)
+	if takesNoWrites && vol.allCopiesEmpty() {
 		return e.State, true, "it is empty, and another volume needs its slots"
-	case vol.InStateFor < emptyProofTimeout && vol.size() <= superBlockSize: // the proof may still come
+	}
+	if proofMayCome := vol.InStateFor < emptyProofTimeout && vol.size() <= superBlockSize; proofMayCome {
 		return e.State, false, ""
-	case e.Adopted(): // it gets no new file ids (rule R15)
+	}
+	next = volume.StateOpen
+	if e.Adopted() { // it gets no new file ids (rule R15)
 		next = volume.StateFull
-	default:
-		next = volume.StateOpen
 	}
 	return next, false, "not all of its copies have confirmed that they are empty"
 }
@@ -80,28 +84,28 @@ func (vol *Volume) emptyTransition() (next volume.State, remove bool, why string
 // if enough slots are about to be free, and false if empty volumes would not help. now is
 // the masters' time.
 func FreeSlots(v View, req GrowRequest, now time.Time) (steps []Step, helps bool) {
-	// The nodes are chosen as if all empty volumes were gone. Then only those are closed that are in the way.
-	// all is the load without any of them, and freed the load without those closed so far.
-	freed, all := candidatesAfterDeletes(v), candidatesAfterDeletes(v)
-	if _, err := freed.chooseNodes(req); err == nil {
+	load := candidatesAfterDeletes(v)
+	if _, err := load.chooseNodes(req); err == nil {
 		return nil, true
 	}
-	deletable := all.deletableEmptyVolumes(v, now)
+	// The nodes are chosen as if all empty volumes were gone. Then only those are closed that are in the way.
+	withoutEmpty := candidatesAfterDeletes(v)
+	deletable := withoutEmpty.deletableEmptyVolumes(v, now)
 	for _, vol := range deletable {
-		all.releaseSlots(vol)
+		withoutEmpty.releaseSlots(vol)
 	}
-	nodes, err := all.chooseNodes(req)
+	nodes, err := withoutEmpty.chooseNodes(req)
 	if err != nil {
 		return nil, false
 	}
 	freesNeededSlot := func(c Copy) bool {
-		s := freed.byID[c.Node]
+		s := load.byID[c.Node]
 		needsSlot := slices.Contains(nodes, c.Node) && !s.hasFreeSlot(req.Spec.Disk)
 		return needsSlot && c.Report.Spec.Disk == req.Spec.Disk && s.dirUsable(c.Report.Dir)
 	}
 	for _, vol := range deletable {
 		if slices.ContainsFunc(vol.Copies, freesNeededSlot) {
-			freed.releaseSlots(vol)
+			load.releaseSlots(vol)
 			steps = append(steps, closeEmptyStep(vol, req.Spec.Collection))
 		}
 	}
@@ -141,21 +145,17 @@ func candidatesAfterDeletes(v View) *candidates {
 	return c
 }
 
-// deletableEmptyVolumes lists the empty volumes that may be deleted to free their slots, those that are not
-// open first. All copies of such a volume are on ready nodes. A volume that was created a moment ago is kept
-// for the upload that asked for it.
+// deletableEmptyVolumes lists the empty volumes that may be deleted to free their slots. The open ones come last.
 func (c *candidates) deletableEmptyVolumes(v View, now time.Time) (spare []*Volume) {
 	hasStray := map[volume.ID]bool{} // files that no entry names may hold data
 	for _, s := range v.Strays {
 		hasStray[s.Report.Volume] = true
 	}
-	down := func(h volume.Holder) bool { return c.byID[h.Node] == nil || !c.byID[h.Node].Ready }
+	isOnReadyNode := func(h volume.Holder) bool { return c.byID[h.Node] != nil && c.byID[h.Node].Ready }
 	for vol := range v.eachVolume {
 		e := vol.Entry
-		switch {
-		case !vol.allCopiesEmpty() || slices.ContainsFunc(e.InSync, down) || e.Unsure || e.Coding != nil:
-		case !e.State.Changeable() || hasStray[e.Volume]:
-		case e.Generation > 0 || now.Sub(time.Unix(e.Born, 0)).Abs() > firstUseGrace: // a compacted one has had its upload
+		isKnownEmpty := vol.allCopiesEmpty() && isTrueOfAll(e.InSync, isOnReadyNode) && !hasStray[e.Volume]
+		if isKnownEmpty && isPlainAndChangeable(e) && !awaitsFirstUpload(e, now) {
 			spare = append(spare, vol)
 		}
 	}
@@ -164,6 +164,18 @@ func (c *candidates) deletableEmptyVolumes(v View, now time.Time) (spare []*Volu
 		return cmp.Or(falseFirst(isOpen(a), isOpen(b)), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
 	})
 	return spare
+}
+
+// isPlainAndChangeable reports whether the volume e is not in shards, its state allows changes, and its entry is sure.
+func isPlainAndChangeable(e *volume.Entry) bool {
+	return e.Coding == nil && e.State.Changeable() && !e.Unsure
+}
+
+// awaitsFirstUpload reports whether the empty volume e was created a moment ago, for an upload that has yet to come.
+func awaitsFirstUpload(e *volume.Entry, now time.Time) bool {
+	wasCompacted := e.Generation > 0 // so it has had its upload
+	age := now.Sub(time.Unix(e.Born, 0)).Abs()
+	return !wasCompacted && age <= firstUseGrace
 }
 
 func (c *candidates) releaseSlots(vol *Volume) {
@@ -179,6 +191,5 @@ func (c *candidates) releaseSlot(held Copy) {
 }
 
 func (s *candidate) dirUsable(dir string) bool {
-	works := func(d volume.DiskReport) bool { return d.Dir == dir && d.Fenced == "" && !d.Missing }
-	return !s.Drain.Has(dir) && slices.ContainsFunc(s.Disks, works)
+	return slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Dir == dir && s.dirTakesData(d) })
 }

@@ -27,28 +27,32 @@ type demand struct {
 // are taken, so that one collection does not starve the next. S3 may get more; see route.
 func PlanGrowth(v View, settings Settings) []GrowRequest {
 	p := newPlanner(v, settings)
-	c, settings := p.candidates, p.settings
-	demands := restingDemands(v)
-	for i := range v.Volumes {
-		e := v.Volumes[i].Entry
-		if v.Volumes[i].atRest {
-			continue
-		}
-		if e.Adopted() || e.Restoring != nil || !v.specMayGrow(e) {
-			continue // nobody has asked for new files of that kind yet
-		}
-		demands[e.Spec] = cmp.Or(demands[e.Spec], &demand{})
-		c.countDemand(demands[e.Spec], &v.Volumes[i], settings)
-	}
 	var out []GrowRequest
-	for spec, d := range demands {
-		wanted := max(c.volumesToCreate(spec, *d, settings), c.missingRoutes(v, spec, *d, settings))
+	for spec, d := range p.demandsBySpec(v) {
+		wanted := max(p.volumesToCreate(spec, *d, p.settings), p.missingRoutes(v, spec, *d, p.settings))
 		if n := min(wanted, p.allowedGrowth(spec, *d)); n > 0 {
 			out = append(out, GrowRequest{Spec: spec, Count: n})
 		}
 	}
 	slices.SortFunc(out, func(a, b GrowRequest) int { return compareSpecs(a.Spec, b.Spec) })
 	return out
+}
+
+// demandsBySpec returns the demand of each spec that uploads have asked for.
+func (p *planner) demandsBySpec(v View) map[volume.Spec]*demand {
+	demands := restingDemands(v)
+	for vol := range v.eachVolume {
+		if vol.atRest {
+			continue
+		}
+		e := vol.Entry
+		if e.Adopted() || e.Restoring != nil || !v.specMayGrow(e) {
+			continue // nobody has asked for new files of that kind yet
+		}
+		demands[e.Spec] = cmp.Or(demands[e.Spec], &demand{})
+		p.countDemand(demands[e.Spec], vol, p.settings)
+	}
+	return demands
 }
 
 func compareSpecs(a, b volume.Spec) int {
@@ -70,8 +74,11 @@ func restingDemands(v View) map[volume.Spec]*demand {
 			continue // nobody has asked for new files of that kind
 		}
 		d := cmp.Or(out[kind.spec], &demand{})
-		open := d.open + len(sum.open)
-		*d = demand{open: open, complete: open, writable: open, bytes: d.bytes + sum.bytes, files: d.files + sum.files}
+		d.open += len(sum.open)
+		d.complete += len(sum.open)
+		d.writable += len(sum.open)
+		d.bytes += sum.bytes
+		d.files += sum.files
 		out[kind.spec] = d
 	}
 	return out
@@ -132,52 +139,65 @@ func (s *candidate) countsAsLost(settings Settings) bool {
 	return !s.Alive && (s.Lost || s.AwayFor > settings.RepairAfter)
 }
 
-// needsCompleteVolume reports whether to create a volume with all its copies, because the writable ones all
-// lack some. If none is writable, the next upload asks for one itself. A small spec, which holds little, gets
-// none while it is being repaired, because that takes only a moment. It also gets none while it has few files,
-// because it may never get another.
-func (d demand) needsCompleteVolume(small bool) bool {
-	if hasOne := d.complete+d.creating != 0; hasOne || d.writable <= 0 {
+// needsCompleteVolume reports whether to create a volume with all its copies, because the writable ones all lack some.
+// isSmall says that the spec holds few bytes.
+func (d demand) needsCompleteVolume(isSmall bool) bool {
+	switch {
+	case d.complete+d.creating != 0: // it has one, or is getting one
+		return false
+	case d.writable <= 0: // the next upload asks for a volume itself
+		return false
+	case isSmall && d.files < fewFiles: // it may never get another file
+		return false
+	case isSmall && d.repairing != 0: // the repair of a small volume takes only a moment
 		return false
 	}
-	return !small || d.files >= fewFiles && d.repairing == 0
+	return true
 }
 
 // volumesToCreate returns how many volumes of spec to create ahead of need, given the counts d of those it has. Once
-// fewer than half of the target are left, it fills up to the target, as far as free slots allow. A small spec, one that
-// holds few bytes, has a lower target. If there are enough volumes but all lack copies, it may add one. While too many
-// nodes are down for a full set of copies, it creates one only if the spec has none.
+// fewer than the minimum are left, it fills up to the target, as far as free slots allow.
 func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settings) int {
-	target := settings.writableTarget(spec)
-	minimum := (target + 1) / 2
-	small := d.bytes < min(settings.VolumeLimit/smallSpecDivisor, c.smallestLimit/2)
-	if small {
-		target = min(target, c.initialVolumeCount(spec, d.files, settings))
-		minimum = 1
-		if d.open < target { // it has too few open volumes for its files, so it fills up at once
-			minimum = target
-		}
-	}
+	minimum, target := c.wantedVolumes(spec, d, settings)
 	hasSpareSpace := func(s *candidate) bool { return s.hasSpareSpace(spec.Disk) }
 	if d.nearlyFull > 0 && c.findFullLayout(GrowRequest{Spec: spec}, hasSpareSpace) != nil {
 		d.complete -= d.nearlyFull // volumes on nearly full disks do not count while other nodes have space
 	}
 	have := d.complete + d.degraded + d.creating
-	if have >= minimum && !d.needsCompleteVolume(small) {
+	if have >= minimum && !d.needsCompleteVolume(c.holdsLittle(d, settings)) {
 		return 0
 	}
-	switch nodes, err := c.chooseNodes(GrowRequest{Spec: spec}); {
+	nodes, err := c.chooseNodes(GrowRequest{Spec: spec})
+	wouldLackCopies := len(nodes) < spec.Placement.Copies() // because nodes are down
+	switch {
 	case err != nil:
 		return 0
-	case len(nodes) < spec.Placement.Copies(): // nodes are down
-		if d.writable+have > 0 {
-			return 0
-		}
+	case wouldLackCopies && d.writable+have > 0:
+		return 0
+	case wouldLackCopies: // that is better than no volume at all
 		return 1
 	case have < minimum:
 		return min(target-have, c.affordableVolumes(spec))
 	}
 	return 1 // there are enough, but none has all its copies
+}
+
+// wantedVolumes returns how many writable volumes spec should have: with fewer than minimum, it fills up to target.
+// A spec that holds little has a lower target.
+func (c *candidates) wantedVolumes(spec volume.Spec, d demand, settings Settings) (minimum, target int) {
+	target = settings.writableTarget(spec)
+	if !c.holdsLittle(d, settings) {
+		return divideUp(target, 2), target
+	}
+	target = min(target, c.initialVolumeCount(spec, d.files, settings))
+	if d.open < target { // it has too few open volumes for its files, so it fills up at once
+		return target, target
+	}
+	return 1, target
+}
+
+func (c *candidates) holdsLittle(d demand, settings Settings) bool {
+	return d.bytes < min(settings.VolumeLimit/smallSpecDivisor, c.smallestLimit/2)
 }
 
 // A spec holds little if it has less than a volume's limit divided by smallSpecDivisor, and
@@ -198,8 +218,8 @@ func (c *candidates) initialVolumeCount(spec volume.Spec, files uint64, settings
 	copies, nodes := spec.Placement.Copies(), 0
 	for _, s := range c.all {
 		switch _, hasDiskType := s.freeSlots[spec.Disk]; {
-		case s.Drain.Node || s.countsAsLost(settings):
-		case !s.Alive || len(s.Disks) == 0:
+		case s.Drain.Node || s.countsAsLost(settings): // it gets no copies
+		case !s.Alive || len(s.Disks) == 0: // it is awaited, or has not reported
 			return 1
 		case hasDiskType:
 			nodes++
@@ -242,31 +262,20 @@ func (c *candidates) writability(vol *Volume) (writable, complete bool) {
 // satisfies reports whether the copies in sync of e are as req asks for them.
 func (c *candidates) satisfies(e *volume.Entry, req GrowRequest) bool {
 	notReady := func(h volume.Holder) bool { return c.byID[h.Node] == nil || !c.byID[h.Node].Ready }
-	if req.lacksCopies(e) || req.TwoCopies && slices.ContainsFunc(e.InSync, notReady) {
+	if req.lacksCopies(e) {
+		return false
+	}
+	if req.TwoCopies && slices.ContainsFunc(e.InSync, notReady) {
 		return false
 	}
 	primary := c.byID[e.Primary]
 	return primary != nil && req.allowsPrimary(primary)
 }
 
-// WithoutLagging returns a view in which the nodes that lag are not ready, and reports whether there are any. A node
-// lags while it is ready, and a writable volume waits for it as a copy that req asks for. It has probably just failed
-// to keep up, and would drop out of a new volume in the same way.
+// WithoutLagging returns a view in which the ready nodes that lag count as not ready, and reports whether there are
+// any. Such a node has probably just failed to keep up, and would drop out of a new volume in the same way.
 func WithoutLagging(v View, req GrowRequest) (_ View, found bool) {
-	c := newCandidates(v)
-	lagging := map[volume.NodeID]bool{}
-	for vol := range v.eachVolume {
-		if vol.atRest || vol.Entry.Spec != req.Spec || !req.lacksCopies(vol.Entry) {
-			continue
-		}
-		if writable, _ := c.writability(vol); writable {
-			for _, h := range vol.Entry.Joining {
-				if movesWithinNode := h.Node == vol.Entry.Primary; !movesWithinNode {
-					lagging[h.Node] = true
-				}
-			}
-		}
-	}
+	lagging := laggingNodes(v, req)
 	v.Nodes = slices.Clone(v.Nodes)
 	for i, n := range v.Nodes {
 		if n.Ready && lagging[n.ID] {
@@ -274,6 +283,27 @@ func WithoutLagging(v View, req GrowRequest) (_ View, found bool) {
 		}
 	}
 	return v, found
+}
+
+// laggingNodes returns the nodes whose copies are still joining a writable volume that has too few in sync for req.
+func laggingNodes(v View, req GrowRequest) map[volume.NodeID]bool {
+	c := newCandidates(v)
+	lagging := map[volume.NodeID]bool{}
+	for vol := range v.eachVolume {
+		e := vol.Entry
+		if vol.atRest || e.Spec != req.Spec || !req.lacksCopies(e) {
+			continue
+		}
+		if writable, _ := c.writability(vol); !writable {
+			continue
+		}
+		for _, h := range e.Joining {
+			if movesWithinNode := h.Node == e.Primary; !movesWithinNode {
+				lagging[h.Node] = true
+			}
+		}
+	}
+	return lagging
 }
 
 // WritableVolumes lists the open volumes of view that can be given new ids now and

@@ -52,7 +52,7 @@ func (v *View) find(id volume.ID) *Volume {
 	return nil
 }
 
-// volumesByID returns all volumes of v, for those who would find many.
+// volumesByID indexes the volumes of v, for callers that look up many.
 func (v *View) volumesByID() map[volume.ID]*Volume {
 	all := make(map[volume.ID]*Volume, len(v.Volumes))
 	for vol := range v.eachVolume {
@@ -161,8 +161,10 @@ func (s Settings) putsIntoShards(spec volume.Spec) bool {
 	return len(s.Collections) == 0 || slices.Contains(s.Collections, spec.Collection)
 }
 
+// writableTarget returns how many writable volumes of spec to keep.
 func (s Settings) writableTarget(spec volume.Spec) int {
-	return s.Grow[min(spec.Placement.Copies(), len(s.Grow))-1]
+	copies := min(spec.Placement.Copies(), len(s.Grow)) // the last number also holds for more copies
+	return s.Grow[copies-1]
 }
 
 // GrowRequest asks for new volumes. DataCenter, Rack and Node, when not "", say
@@ -192,7 +194,9 @@ type GrowRequest struct {
 
 // lacksCopies reports whether e has fewer copies in sync than TwoCopies and ThreeCopies ask for.
 func (r GrowRequest) lacksCopies(e *volume.Entry) bool {
-	return r.TwoCopies && e.LacksSecondCopy() || r.ThreeCopies && e.LacksThirdCopy()
+	lacksSecond := r.TwoCopies && e.LacksSecondCopy()
+	lacksThird := r.ThreeCopies && e.LacksThirdCopy()
+	return lacksSecond || lacksThird
 }
 
 // minCopies returns how many copies in sync a volume needs to satisfy r.
@@ -264,6 +268,16 @@ func falseFirst(a, b bool) int {
 
 // trueFirst compares two conditions for sorting: what meets its condition comes first.
 func trueFirst(a, b bool) int { return falseFirst(b, a) }
+
+// isTrueOfAll reports whether every element of list meets the condition. That is so for an empty list.
+func isTrueOfAll[T any](list []T, meets func(T) bool) bool {
+	for _, element := range list {
+		if !meets(element) {
+			return false
+		}
+	}
+	return true
+}
 
 // divideUp divides, and rounds up.
 func divideUp(n, by int) int { return (n + by - 1) / by }

@@ -23,10 +23,13 @@ func WhyNoRoom(nodes View, whole func() View, collection string, p volume.Placem
 	v := whole()
 	c := newCandidates(v)
 	for vol := range v.eachVolume {
-		if spec := vol.Entry.Spec; spec.Placement == p && (collection == "" || spec.Collection == collection) {
-			if writable, _ := c.writability(vol); writable || vol.Entry.State == volume.StateNew {
-				return nil
-			}
+		spec := vol.Entry.Spec
+		isInCollection := collection == "" || spec.Collection == collection
+		if spec.Placement != p || !isInCollection {
+			continue
+		}
+		if writable, _ := c.writability(vol); writable || vol.Entry.State == volume.StateNew {
+			return nil
 		}
 	}
 	if _, helps := FreeSlots(v, req, now); helps {
