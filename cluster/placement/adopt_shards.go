@@ -199,9 +199,7 @@ func (p *planner) hasForeignShards(vol *Volume) bool {
 func (p *planner) formAfterAdoption(vol *Volume) volume.Form {
 	marked := *vol.Entry
 	marked.State, marked.Form = volume.StateFull, volume.FormShards
-	trial := *vol
-	trial.Entry = &marked
-	if _, blocker := p.planEncoding(&trial, CodeSettings{}); blocker.permanent {
+	if _, blocker := p.planEncoding(vol.withEntry(&marked), CodeSettings{}); blocker.permanent {
 		return ""
 	}
 	return volume.FormShards

@@ -31,13 +31,19 @@ type CodeSettings struct {
 	AwaitsRoom bool
 }
 
-// isTooSoon reports whether vol must not go into shards unasked now.
+// isTooSoon reports whether vol has to wait before it goes into shards, because an attempt has lately failed. An
+// operator's request does not wait.
 func (c CodeSettings) isTooSoon(vol *Volume) bool {
-	return vol.Entry.Coding == nil && !vol.hasOperatorsMark() && c.InBackoff != nil && c.InBackoff(vol.Entry.Volume)
+	if vol.Entry.Coding != nil || vol.hasOperatorsMark() {
+		return false
+	}
+	return c.InBackoff != nil && c.InBackoff(vol.Entry.Volume)
 }
 
+// appliesTo reports whether the volumes of a collection go into shards automatically.
 func (c CodeSettings) appliesTo(collection string) bool {
-	return c.IdleAfter > 0 && (len(c.Collections) == 0 || slices.Contains(c.Collections, collection))
+	isSelected := len(c.Collections) == 0 || slices.Contains(c.Collections, collection)
+	return c.IdleAfter > 0 && isSelected
 }
 
 const (
@@ -99,7 +105,9 @@ func PlanConversions(v View, settings Settings, code CodeSettings) (out Conversi
 		case load.allows(p, vol, s.Change.Next):
 			load.add(s.Change.Next)
 			p.reserveShards(s.Change.Next)
-			code.AwaitsRoom = code.AwaitsRoom || vol.Entry.Coding == nil // its whole copies will go
+			if goesIntoShards := vol.Entry.Coding == nil; goesIntoShards {
+				code.AwaitsRoom = true // the next volumes can wait for the room of its whole copies
+			}
 			out.Steps = append(out.Steps, s)
 		default:
 			postponed++
@@ -132,13 +140,15 @@ func (l conversionLoad) isAtLimit(h volume.Holder) bool {
 // allows reports whether the conversion of vol to next may begin now. Repairs come first, but one volume of a pressed
 // disk may always go into shards.
 func (l conversionLoad) allows(p *planner, vol *Volume, next volume.Entry) bool {
-	if len(l.byNode) == 0 && vol.Entry.Coding == nil && p.isPressed(vol) {
+	isOnlyConversion, goesIntoShards := len(l.byNode) == 0, vol.Entry.Coding == nil
+	if isOnlyConversion && goesIntoShards && p.isPressed(vol) {
 		return true
 	}
-	buildsTooMany := func(h volume.Holder) bool { return NeedsCopyID(h) && p.isBusy(p.byID[h.Node]) }
-	return !l.repairing &&
-		!slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), l.isAtLimit) &&
-		!slices.ContainsFunc(next.Joining, buildsTooMany)
+	if l.repairing || slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), l.isAtLimit) {
+		return false
+	}
+	isNewOnBusyNode := func(h volume.Holder) bool { return NeedsCopyID(h) && p.isBusy(p.byID[h.Node]) }
+	return !slices.ContainsFunc(next.Joining, isNewOnBusyNode)
 }
 
 func (l conversionLoad) add(next volume.Entry) {
@@ -182,7 +192,10 @@ func (p *planner) workUnderWay(v View) (conversions map[volume.NodeID]int, repai
 	for vol := range v.eachVolume {
 		switch e := vol.Entry; {
 		case !vol.isConverting():
-			repairing = repairing || e.State != volume.StateNew && !vol.atRest && p.isCatchingUp(vol)
+			mayBeRepaired := e.State != volume.StateNew && !vol.atRest
+			if !repairing && mayBeRepaired {
+				repairing = p.isCatchingUp(vol)
+			}
 		case !p.conversionHalted(vol):
 			for _, h := range slices.Concat(e.InSync, e.Joining) {
 				conversions[h.Node]++
@@ -196,10 +209,11 @@ func (p *planner) workUnderWay(v View) (conversions map[volume.NodeID]int, repai
 // reason for the first.
 func (p *planner) countStuckShards(v View) (stuck int, first string) {
 	for vol := range v.eachVolume {
-		if e := vol.Entry; e.Coding == nil || vol.isConverting() || e.State == volume.StateNew || vol.atRest {
+		if !isInShards(vol.Entry) || vol.Entry.State == volume.StateNew || vol.atRest {
 			continue
 		}
-		if why := p.whyShardsStuck(vol); why != "" && p.canRebuildShards(vol) { // otherwise no further node would help
+		// A volume with too few shards for a rebuild does not count, since no further node would help it.
+		if why := p.whyShardsStuck(vol); why != "" && p.canRebuildShards(vol) {
 			stuck++
 			first = cmp.Or(first, fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why))
 		}
@@ -214,12 +228,16 @@ func (p *planner) conversionCandidates(code CodeSettings) (volumes []*Volume) {
 	for vol := range p.view.eachVolume {
 		if p.mayConvert(vol, code) {
 			volumes = append(volumes, vol)
-			pressure[vol] = max(p.fullestDisk(vol), pressedAbove)
+			pressure[vol] = max(p.fullestDisk(vol), pressedAbove) // all disks that are not pressed count as equal
 		}
 	}
 	slices.SortFunc(volumes, func(a, b *Volume) int {
-		return cmp.Or(falseFirst(!a.hasOperatorsMark(), !b.hasOperatorsMark()), cmp.Compare(pressure[b], pressure[a]),
-			cmp.Compare(b.sinceLastUpload(), a.sinceLastUpload()), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
+		return cmp.Or(
+			trueFirst(a.hasOperatorsMark(), b.hasOperatorsMark()),
+			cmp.Compare(pressure[b], pressure[a]),
+			cmp.Compare(b.sinceLastUpload(), a.sinceLastUpload()),
+			cmp.Compare(a.Entry.Volume, b.Entry.Volume),
+		)
 	})
 	return volumes
 }
@@ -231,6 +249,9 @@ func (vol *Volume) sinceLastUpload() time.Duration { return vol.SinceLastWrite +
 func (vol *Volume) isConverting() bool {
 	return vol.Entry.Coding != nil && vol.Entry.Coding.Stage != volume.CodingDone
 }
+
+// isInShards reports whether the volume e has shards, and is neither being encoded nor decoded.
+func isInShards(e *volume.Entry) bool { return e.Coding != nil && e.Coding.Stage == volume.CodingDone }
 
 // hasOperatorsMark reports whether an operator has chosen shards or copies for vol.
 func (vol *Volume) hasOperatorsMark() bool { return vol.Entry.Form != "" }
@@ -245,8 +266,10 @@ func (p *planner) mayConvert(vol *Volume, code CodeSettings) bool {
 		return e.Form == volume.FormShards
 	case !code.appliesTo(e.Spec.Collection):
 		return false
-	default:
-		return vol.sinceLastUpload() >= code.IdleAfter || e.State == volume.StateFull && p.isPressed(vol)
+	case vol.sinceLastUpload() >= code.IdleAfter:
+		return true
+	default: // on a pressed disk, a full volume need not be idle
+		return e.State == volume.StateFull && p.isPressed(vol)
 	}
 }
 
@@ -258,9 +281,13 @@ func clearFormStep(vol *Volume, why string) Step {
 	return changeStep(vol.Entry, next, "it is no longer marked for conversion: "+why)
 }
 
+// isStalled reports whether copy h makes no progress: it is bad, or reports that it is stalled or has a coding error.
 func (vol *Volume) isStalled(h volume.Holder) bool {
+	if vol.isBad(h) {
+		return true
+	}
 	r := vol.exactReport(h)
-	return vol.isBad(h) || r != nil && (r.Stalled || r.CodingErr != "")
+	return r != nil && (r.Stalled || r.CodingErr != "")
 }
 
 // conversionHalted reports whether a conversion is stuck, so that other conversions must not wait for it. That
@@ -272,23 +299,25 @@ func (p *planner) conversionHalted(vol *Volume) bool {
 		if !e.Coding.Keeps(h.Copy) {
 			return false
 		}
-		return !p.isAlive(h) || vol.isStalled(h) && slices.Contains(e.InSync, h)
+		isStalledInSync := vol.isStalled(h) && slices.Contains(e.InSync, h)
+		return !p.isAlive(h) || isStalledInSync
 	}
 	return !p.hasLivePrimary(vol) || slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), holdsUp)
 }
 
-// WhyNotConverted says why a volume does not go into shards, or out of them, now; "" if it
-// does as soon as others are done. wanted reports whether the settings or an operator want it
-// to.
+// WhyNotConverted says why a volume does not go into shards, or out of them, now; "" if it only waits for its turn.
+// wanted is true if it only waits for its turn, or is a plain volume that an operator has marked or the settings cover.
 func WhyNotConverted(v View, settings Settings, code CodeSettings, id volume.ID) (why string, wanted bool) {
 	vol := v.find(id)
 	if vol == nil {
 		return "there is no such volume", false
 	}
 	_, blocker := newPlanner(v, settings).planConversion(vol, code)
-	e := vol.Entry
-	selected := e.Coding == nil && (e.Form != "" || code.appliesTo(e.Spec.Collection))
-	return blocker.why, selected || !blocker.blocks()
+	if !blocker.blocks() {
+		return "", true
+	}
+	isSelected := vol.hasOperatorsMark() || code.appliesTo(vol.Entry.Spec.Collection)
+	return blocker.why, vol.Entry.Coding == nil && isSelected
 }
 
 // AdoptedFirst is the reason given for a volume that has yet to be adopted.
@@ -304,26 +333,24 @@ func SetForm(
 	p := newPlanner(v, settings)
 	err = forEachVolume(v, ids, func(vol *Volume) (refused string) {
 		e := vol.Entry
-		desired := *e
-		desired.Form = requestedForm(e, undo)
-		marked := *vol
-		marked.Entry = &desired
+		marked := *e
+		marked.Form = requestedForm(e, undo)
+		step, blocker := p.planConversion(vol.withEntry(&marked), code)
+		isImpossible := blocker.permanent && !undo
 		explanation := cluster.Explanation{Entry: *e}
-		s, blocker := p.planConversion(&marked, code)
-		impossible := blocker.permanent && !undo
 		switch {
 		case e.Adopting():
-			explanation.Next, explanation.Why = &desired, AdoptedFirst
+			explanation.Next, explanation.Why = &marked, AdoptedFirst
 		case !blocker.blocks():
-			explanation.Next, explanation.Why = &s.Change.Next, s.Reason
-		case impossible && !skipImpossible:
+			explanation.Next, explanation.Why = &step.Change.Next, step.Reason
+		case isImpossible && !skipImpossible:
 			return blocker.why
 		default:
 			explanation.Waits = []string{blocker.why}
 		}
 		out = append(out, explanation)
-		if desired.Form != e.Form && !impossible {
-			changes = append(changes, catalog.Change{Version: e.Version, Next: desired})
+		if marked.Form != e.Form && !isImpossible {
+			changes = append(changes, catalog.Change{Version: e.Version, Next: marked})
 		}
 		return ""
 	})
@@ -333,13 +360,20 @@ func SetForm(
 	return changes, out, nil
 }
 
-// requestedForm returns the mark that an operator's request for shards leaves on e, or with undo that for copies.
+// withEntry returns a copy of vol that has the entry e, to try out what would be planned for it.
+func (vol *Volume) withEntry(e *volume.Entry) *Volume {
+	trial := *vol
+	trial.Entry = e
+	return &trial
+}
+
+// requestedForm returns the mark that e gets when an operator asks for shards, or with undo for whole copies.
 func requestedForm(e *volume.Entry, undo bool) volume.Form {
 	switch {
 	case undo:
 		return volume.FormPlain
-	case e.Coding != nil && e.Coding.Stage == volume.CodingDone:
-		return "" // it is in shards already
+	case isInShards(e):
+		return "" // the request is met already, so it needs no mark
 	}
 	return volume.FormShards
 }
@@ -401,15 +435,15 @@ func (vol *Volume) whyLeaveShards(code CodeSettings) string {
 		return ""
 	}
 	isDue := code.Garbage.IsDue(vol)
-	if code.CanRewrite && (r.Compacting || isDue || vol.needsRewriteForSpace(code.Garbage.Threshold)) {
+	getsCompacted := r.Compacting || isDue || vol.needsRewriteForSpace(code.Garbage.Threshold)
+	if getsCompacted && code.CanRewrite {
 		return "" // it is compacted straight from its shards, which writes less
 	}
 	if isDue {
 		return fmt.Sprintf("%.0f%% of it is deleted and replaced files, so it needs compaction", 100*vol.GarbageShare())
 	}
-	// Each holder keeps all of the tail after the shards, and there is no point in shards when that takes what they save.
 	tail := r.Size - e.Coding.End
-	if tail*int64(len(e.InSync)) > bytesSavedByShards(e) {
+	if onAllHolders := tail * int64(len(e.InSync)); onAllHolders > bytesSavedByShards(e) {
 		return fmt.Sprintf(
 			"%d bytes were written to it after it went into shards, and each of its %d copies stores them in full",
 			tail, len(e.InSync))

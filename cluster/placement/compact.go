@@ -31,22 +31,24 @@ func (vol *Volume) hasUnnamedDamage() bool {
 	return r != nil && r.Damaged > 0 && r.BadFiles == ""
 }
 
-// joinsAwaitCompaction reports whether vol HasDeadDamage, and a node runs a build that cannot copy a damaged record.
+// joinsAwaitCompaction reports whether new copies of vol cannot catch up before it is compacted. That is so if it has a
+// damaged record that no file needs, and some node runs a build that cannot copy such a record.
 func (c *candidates) joinsAwaitCompaction(vol *Volume) bool {
 	return vol.HasDeadDamage() && slices.ContainsFunc(c.all, func(s *candidate) bool { return s.RefusesDamage })
 }
 
-// holdJoinsForCompaction clears the way for the compaction of a volume whose joinsAwaitCompaction. It removes the
-// joining copies, which cannot get past the damaged record, and the copies that count as lost. It reports
-// whether new copies have to wait for the compaction. It does nothing while a node may still come back,
-// because that node's copy may repair the record.
-func (d *draft) holdJoinsForCompaction() bool {
-	lost := func(h volume.Holder) bool { return d.isOverdue(h) || !d.isAlive(h) && d.beingDrained(d.vol, h) }
-	awaited := func(h volume.Holder) bool { return !d.isAlive(h) && !lost(h) }
-	if !d.joinsAwaitCompaction(d.vol) || slices.ContainsFunc(d.nextHolders(), awaited) {
-		return false
-	}
-	left := slices.DeleteFunc(slices.Clone(d.next.InSync), lost)
+// mustCompactFirst reports whether the volume gets no new copies until a compaction has removed a damaged record. That
+// is not so while a holder may still come back, because its copy may repair the record.
+func (d *draft) mustCompactFirst() bool {
+	mayReturn := func(h volume.Holder) bool { return !d.isAlive(h) && !d.willNotReturn(d.vol, h) }
+	return d.joinsAwaitCompaction(d.vol) && !slices.ContainsFunc(d.nextHolders(), mayReturn)
+}
+
+// clearWayForCompaction removes the copies that would hold up the compaction of a damaged record. These are the copies
+// in sync that count as lost, if enough others are left, and the joining copies, which cannot get past that record.
+func (d *draft) clearWayForCompaction() {
+	isLost := func(h volume.Holder) bool { return d.willNotReturn(d.vol, h) }
+	left := slices.DeleteFunc(slices.Clone(d.next.InSync), isLost)
 	if len(left) < len(d.next.InSync) && len(left) >= d.next.MinCopies() {
 		d.next.InSync = left
 		d.addReason("a compaction has to remove a damaged record, and cannot wait for copies that count as lost")
@@ -58,32 +60,17 @@ func (d *draft) holdJoinsForCompaction() bool {
 		d.addReason("the copy on node %s cannot catch up until a compaction has removed a damaged record", h.Node)
 		return true
 	})
-	return true
 }
 
-// Compactable lists the volumes that have at least that share of garbage and may be
-// compacted now, those with the most garbage first. All copies asked for must be in sync,
-// alive, healthy and in the present epoch. None may be joining, because a copy that misses
-// a compaction has to be copied whole (rule R13). A copy that has yet to be dropped, for
-// example after a move, is waited for: it could not be compared with the new files, and
-// would be set aside. A volume that HasDeadDamage needs no share of garbage, no missing copy and
-// no drop, because these may wait for its compaction. With a share of 0, one that hasUnnamedDamage needs no garbage
-// either.
+// Compactable lists the volumes that have at least that share of garbage and may be compacted now, those with the most
+// garbage first. A volume may be compacted only with all its copies in sync and well, because a copy that misses a
+// compaction has to be copied whole (rule R13). Some damaged volumes need no garbage, see wantsCompaction.
 func Compactable(v View, share float64) []Volume {
-	s := newCandidates(v)
-	awaitsDrop := map[volume.ID]bool{}
-	for _, c := range v.Strays {
-		isFormerCopy := !c.Report.IsForeign() && !c.EarlierLife // neither SeaweedFS's, nor from before a restore
-		if s.isNodeAlive(c.Node) && isFormerCopy && c.Report.State == volume.CopyHealthy {
-			awaitsDrop[c.Report.Volume] = true
-		}
-	}
+	c := newCandidates(v)
+	awaitsDrop := c.volumesAwaitingDrop(v.Strays)
 	var out []Volume
 	for vol := range v.eachVolume {
-		hasGarbage := vol.GarbageShare() > 0 && vol.GarbageShare() >= share
-		acceptsDamage := share == 0 && vol.hasUnnamedDamage()
-		wanted := vol.HasDeadDamage() || (hasGarbage || acceptsDamage) && !awaitsDrop[vol.Entry.Volume]
-		if wanted && vol.allCopiesStable(s) {
+		if vol.wantsCompaction(share, awaitsDrop) && vol.allCopiesStable(c) {
 			out = append(out, *vol)
 		}
 	}
@@ -93,19 +80,46 @@ func Compactable(v View, share float64) []Volume {
 	return out
 }
 
+// volumesAwaitingDrop returns the volumes with a former copy that has yet to be dropped, for example after a move.
+func (c *candidates) volumesAwaitingDrop(strays []Stray) map[volume.ID]bool {
+	awaitsDrop := map[volume.ID]bool{}
+	for _, s := range strays {
+		isFormerCopy := !s.Report.IsForeign() && !s.EarlierLife // neither SeaweedFS's, nor from before a restore
+		canBeCompared := c.isNodeAlive(s.Node) && s.Report.State == volume.CopyHealthy
+		if isFormerCopy && canBeCompared {
+			awaitsDrop[s.Report.Volume] = true
+		}
+	}
+	return awaitsDrop
+}
+
+// wantsCompaction reports whether vol should be compacted now, because of damage or at least that share of garbage.
+func (vol *Volume) wantsCompaction(share float64, awaitsDrop map[volume.ID]bool) bool {
+	switch {
+	case vol.HasDeadDamage(): // new copies and drops may wait for this compaction, so it waits for neither
+		return true
+	case awaitsDrop[vol.Entry.Volume]: // the former copy could not be compared with the new files, and would be set aside
+		return false
+	case share == 0 && vol.hasUnnamedDamage():
+		return true
+	}
+	return vol.GarbageShare() > 0 && vol.GarbageShare() >= share
+}
+
 // allCopiesStable reports whether a plain, writable volume has all its copies in sync, alive,
 // healthy and in the present epoch, with none joining or compacting.
 func (vol *Volume) allCopiesStable(s *candidates) bool {
 	e := vol.Entry
 	lacksCopies := len(e.InSync) < e.Spec.Placement.Copies() && !vol.HasDeadDamage() // with such damage it may get none
-	if e.Unsure || e.Coding != nil || !e.State.Changeable() || len(e.Joining) > 0 || lacksCopies {
+	if !isPlainAndChangeable(e) || len(e.Joining) > 0 || lacksCopies {
 		return false
 	}
 	for _, h := range e.InSync {
 		if !s.isAlive(h) || !vol.isHealthy(h) {
 			return false
 		}
-		if r := vol.reportFrom(h.Node); r.Epoch != e.Epoch || r.Generation != e.Generation || r.Compacting {
+		r := vol.reportFrom(h.Node)
+		if isUpToDate := r.Epoch == e.Epoch && r.Generation == e.Generation; !isUpToDate || r.Compacting {
 			return false
 		}
 	}

@@ -48,25 +48,41 @@ func PlanRewrites(v View, settings Settings, code CodeSettings, share float64) (
 			Volume:     *vol,
 			Damaged:    vol.hasUnrepairableShards(),
 			NeedsSpace: vol.needsRewriteForSpace(code.Garbage.Threshold),
+			HasGarbage: p.isRewriteDue(vol, code, hasQueue),
 		}
-		isDue := code.Garbage.IsDue(vol) || p.isWorthRecoding(vol, code)
-		r.HasGarbage = isDue && !(vol.growsByRewrite() && hasQueue())
-		isNecessary := r.Damaged || r.NeedsSpace
 		isRequested := vol.GarbageShare() > 0 && vol.GarbageShare() >= share
-		if !isNecessary && !r.HasGarbage && !isRequested {
-			continue
+		if r.isNecessary() || r.HasGarbage || isRequested {
+			p.completeRewrite(&r, vol, code, hasQueue)
+			out = append(out, r)
 		}
-		r.Waits = p.draftOf(vol).planRewrite(&r)
-		if r.MayNotFit || !p.shardsNeedNothing(vol) || vol.hasBadFiles() { // garbage alone is not worth that risk
-			r.HasGarbage = false
-		}
-		if vol.growsByRewrite() && !isNecessary {
-			p.restrainGrowingRewrite(&r, vol, code, hasQueue)
-		}
-		out = append(out, r)
 	}
 	slices.SortFunc(out, moreUrgentFirst)
 	return out
+}
+
+func (r *Rewrite) isNecessary() bool { return r.Damaged || r.NeedsSpace }
+
+// isRewriteDue reports whether vol, which is in shards, is to be rewritten now for its garbage. hasQueue reports
+// whether other volumes are on their way into shards.
+func (p *planner) isRewriteDue(vol *Volume, code CodeSettings, hasQueue func() bool) bool {
+	hasEnoughGarbage := code.Garbage.IsDue(vol) || p.isWorthRecoding(vol, code)
+	if !hasEnoughGarbage {
+		return false
+	}
+	takesTheirRoom := vol.growsByRewrite() && hasQueue()
+	return !takesTheirRoom
+}
+
+// completeRewrite fills in how the rewrite r of vol is carried out, and what it waits for. If it is risky, garbage
+// alone no longer counts as a reason for it.
+func (p *planner) completeRewrite(r *Rewrite, vol *Volume, code CodeSettings, hasQueue func() bool) {
+	r.Waits = p.draftOf(vol).planRewrite(r)
+	if isRisky := r.MayNotFit || !p.shardsNeedNothing(vol) || vol.hasBadFiles(); isRisky {
+		r.HasGarbage = false
+	}
+	if vol.growsByRewrite() && !r.isNecessary() {
+		p.restrainGrowingRewrite(r, vol, code, hasQueue)
+	}
 }
 
 func moreUrgentFirst(a, b Rewrite) int {
@@ -79,14 +95,22 @@ func moreUrgentFirst(a, b Rewrite) int {
 	return cmp.Or(cmp.Compare(urgency(b), urgency(a)), cmp.Compare(a.Volume.Entry.Volume, b.Volume.Entry.Volume))
 }
 
-// restrainGrowingRewrite notes in r what a rewrite has to wait for whose copies take more room than the shards of vol.
+// restrainGrowingRewrite holds back a rewrite r whose copies take more room than the shards of vol. Garbage is a reason
+// for it only if the copies leave room for new shards. On a pressed disk, r also gets what it has to wait for.
 func (p *planner) restrainGrowingRewrite(r *Rewrite, vol *Volume, code CodeSettings, hasQueue func() bool) {
 	leavesRoom := p.leavesRoomForShards(vol, r.Order.Copies)
-	r.HasGarbage = r.HasGarbage && leavesRoom
+	if !leavesRoom {
+		r.HasGarbage = false
+	}
 	if p.returnsToShards(vol, code) && p.isPressed(vol) {
 		r.RunsAlone = p.uploadRoomFor(vol.Entry.Spec).isTight()
-		r.AwaitsShards = hasQueue() || code.AwaitsRoom && !leavesRoom
-		if !leavesRoom && !r.AwaitsShards {
+		switch {
+		case hasQueue():
+			r.AwaitsShards = true
+		case leavesRoom: // it need not wait
+		case code.AwaitsRoom: // other work is freeing room
+			r.AwaitsShards = true
+		default:
 			r.Waits = cmp.Or(r.Waits, "its copies would leave no room for its new shards")
 		}
 	}
@@ -102,9 +126,9 @@ func (vol *Volume) anyReport(holders []volume.Holder, is func(*volume.CopyReport
 // hasUnrepairableShards reports whether a copy cannot repair or rebuild shards because others
 // are damaged.
 func (vol *Volume) hasUnrepairableShards() bool {
-	// a dying disk takes all for damaged
-	is := func(r *volume.CopyReport) bool { return r.Unrepairable && r.State != volume.CopyLost }
-	return vol.anyReport(vol.Entry.InSync, is) || vol.anyReport(vol.Entry.Joining, is)
+	// A lost copy is not believed, because on a dying disk all shards seem damaged.
+	cannotRepair := func(r *volume.CopyReport) bool { return r.Unrepairable && r.State != volume.CopyLost }
+	return vol.anyReport(vol.Entry.InSync, cannotRepair) || vol.anyReport(vol.Entry.Joining, cannotRepair)
 }
 
 // needsRewriteForSpace reports whether a volume in shards should be compacted straight from its shards,
@@ -134,10 +158,12 @@ func (vol *Volume) isWorthARewriteForSpace(threshold float64) bool {
 // primary if that is not one of them. If the rewrite cannot begin now, it returns the reason.
 func (d *draft) planRewrite(r *Rewrite) (waits string) {
 	e := d.vol.Entry
-	switch lead := d.vol.reportFrom(e.Primary); {
+	primary := d.vol.reportFrom(e.Primary)
+	leadsOrCompacts := primary != nil && (primary.Leads || primary.Compacting)
+	switch {
 	case !e.State.Changeable():
 		return fmt.Sprintf("it is read-only; weedd readonly --undo %d makes it writable", e.Volume)
-	case !d.primaryIsLive() || lead == nil || !lead.Leads && !lead.Compacting:
+	case !d.primaryIsLive() || !leadsOrCompacts:
 		return "it has no primary that accepts writes"
 	}
 	r.Order.MissingShards, waits = d.abandonedShards(r)
@@ -182,12 +208,10 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 			return 0, fmt.Sprintf("node %s may have good shards, and is down", h.Node)
 		case r == nil:
 			return 0, fmt.Sprintf("node %s has not reported its copy yet", h.Node)
-		case rw.Damaged && r.Epoch != 0 && r.Shards.Here == 0 && r.Size < c.End:
-			// An old, short copy without shards can catch up only from the damaged ones, so it is not awaited.
+		case rw.Damaged && predatesEncoding(r, c): // it can catch up only from the damaged shards, so it is not awaited
 		case slices.Contains(e.Joining, h) && !d.vol.isBad(h) && !r.Stalled:
 			return 0, fmt.Sprintf("the copy on node %s is joining", h.Node)
-		case r.State != volume.CopyLost && r.Shards.End == c.End && r.Generation == e.Generation:
-			// Its shards were made from the same bytes as the entry's, so they count.
+		case hasShardsOfSameBytes(r, e):
 			missing &^= r.Shards.Here & c.Shards(h.Copy)
 		}
 	}
@@ -206,6 +230,17 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 	return missing, ""
 }
 
+// predatesEncoding reports whether r is of an old copy that has neither shards nor all the bytes that c encodes.
+func predatesEncoding(r *volume.CopyReport, c *volume.Coding) bool {
+	wasInUse := r.Epoch != 0
+	return wasInUse && r.Shards.Here == 0 && r.Size < c.End
+}
+
+// hasShardsOfSameBytes reports whether the copy r is not lost, and made its shards from the bytes that e encodes.
+func hasShardsOfSameBytes(r *volume.CopyReport, e *volume.Entry) bool {
+	return r.State != volume.CopyLost && r.Shards.End == e.Coding.End && r.Generation == e.Generation
+}
+
 // isDeclaredLost reports whether an operator has given the node up for good, with both weedd drain and weedd
 // repair. Neither is enough alone: a node may be down during its drain only for a reboot, and weedd repair
 // says only that the node will not be back soon.
@@ -221,10 +256,10 @@ func (d *draft) rankRewriters() []volume.Holder {
 	slices.SortFunc(eligible, func(a, b volume.Holder) int {
 		freeA, freeB := d.freeBytes(a), d.freeBytes(b)
 		return cmp.Or(
-			falseFirst(freeA <= liveBytes, freeB <= liveBytes),
-			falseFirst(freeA <= 2*liveBytes, freeB <= 2*liveBytes),
+			trueFirst(freeA > liveBytes, freeB > liveBytes),     // the new files fit
+			trueFirst(freeA > 2*liveBytes, freeB > 2*liveBytes), // and so would a compaction of them
 			falseFirst(d.isLeaving(d.vol, a), d.isLeaving(d.vol, b)),
-			falseFirst(a.Node != e.Primary, b.Node != e.Primary),
+			trueFirst(a.Node == e.Primary, b.Node == e.Primary),
 			cmp.Compare(freeB, freeA),
 			cmp.Compare(a.Node, b.Node),
 		)

@@ -40,9 +40,14 @@ func Conversions(v View, settings Settings, code CodeSettings) (out []Conversion
 	return out
 }
 
+// reportsShardWork reports whether a copy of a volume in shards says that it works on them. A healthy copy says so in
+// its Reason. That of a read-only copy counts only with a coding error.
 func reportsShardWork(c Copy) bool {
 	r := c.Report
-	return r.State == volume.CopyHealthy && r.Reason != "" && (!r.ReadOnly || r.CodingErr != "")
+	if r.State != volume.CopyHealthy || r.Reason == "" {
+		return false
+	}
+	return !r.ReadOnly || r.CodingErr != ""
 }
 
 // runningConversion describes the work on the shards of vol that is under way: its nodes, its
@@ -96,5 +101,5 @@ func (p *planner) blockedConversion(vol *Volume, code CodeSettings) (c Conversio
 	}
 	_, blocker := p.planConversion(vol, code)
 	c.Waits = blocker.why
-	return c, blocker.blocks() && !blocker.tooFewNodes // ConversionPlan counts those
+	return c, blocker.blocks() && !blocker.tooFewNodes // ConversionPlan.Short counts the volumes that lack nodes
 }

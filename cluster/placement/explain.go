@@ -412,8 +412,8 @@ func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
 	d := cluster.ViewDrain{Node: w.Node, Dir: w.Dir}
 	inDrain := func(r *volume.CopyReport) bool { return w.Dir == "" || r.Dir == w.Dir }
 	for vol := range v.eachVolume {
-		h, _, ok := vol.Entry.Holder(w.Node)
-		if !ok || w.Dir != "" && vol.isOutsideDir(h, w.Dir) {
+		h, holds := vol.holderAt(Location{Node: w.Node, Dir: w.Dir})
+		if !holds {
 			continue
 		}
 		d.Work.Copies++
@@ -443,11 +443,18 @@ func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
 	return d
 }
 
-// isOutsideDir reports whether the node of h reports its copy in another directory, or another copy than h. Without a
-// report, h may be in dir.
-func (vol *Volume) isOutsideDir(h volume.Holder, dir string) bool {
+// holderAt returns the copy of vol on a node or in one of its directories, and false if there is none. A copy whose
+// node has sent no report may be in any directory.
+func (vol *Volume) holderAt(at Location) (h volume.Holder, ok bool) {
+	h, _, ok = vol.Entry.Holder(at.Node)
+	if !ok || at.Dir == "" {
+		return h, ok
+	}
 	r := vol.reportFrom(h.Node)
-	return r != nil && (r.Dir != dir || r.Copy != h.Copy)
+	if r == nil {
+		return h, true
+	}
+	return h, r.Copy == h.Copy && r.Dir == at.Dir
 }
 
 // drainStateKnown reports whether it is known what is left in the place that w drains, because the

@@ -10,56 +10,78 @@ import (
 
 // This file decides whether the copies that replace lost ones fit on the disks.
 
-// roomBeside returns how many bytes of new copies the directory takes beside its reserves. With an upload of more than
-// 0 it leaves room for new files too, and for the compaction of a volume of that size.
-func roomBeside(d volume.DiskReport, upload int64) int64 {
+// unknownRoom stands for the room of a directory whose size is not known. Sums of it do not overflow.
+const unknownRoom = math.MaxInt64 / 1024
+
+// Values for the volumeSize of roomBeside.
+const (
+	noUploads     = 0 // leaves no room for uploads
+	smallestFiles = 1 // leaves room by what the directory itself keeps for a compaction
+)
+
+// roomAboveMinimum returns how many bytes the directory takes until only its minimum is free.
+func roomAboveMinimum(d volume.DiskReport) int64 {
 	if d.AllB == 0 {
-		return math.MaxInt64 / 1024 // unknown
+		return unknownRoom
 	}
-	room := int64(d.FreeB) - int64(d.MinFreeB)
-	if upload > 0 {
-		room -= 2 * max(int64(d.KeptB), upload)
-	}
-	return room
+	return int64(d.FreeB) - int64(d.MinFreeB)
 }
 
-// roomFor returns the size of the largest further copy that s takes, after those on their way. See roomBeside.
-func (s *candidate) roomFor(disk volume.DiskType, upload int64) int64 {
-	var largest, all int64
+// roomBeside returns how many bytes of new copies the directory takes beside its reserves. Unless volumeSize is
+// noUploads, it also leaves the room for two volumes of at least that size: one for uploads, and one for a compaction.
+func roomBeside(d volume.DiskReport, volumeSize int64) int64 {
+	if d.AllB == 0 || volumeSize <= noUploads {
+		return roomAboveMinimum(d)
+	}
+	oneVolume := max(int64(d.KeptB), volumeSize)
+	return roomAboveMinimum(d) - 2*oneVolume
+}
+
+// roomFor returns the size of the largest further copy that s takes. The copy must fit in one directory, and with the
+// copies that are on their way it must fit in all together. See roomBeside for volumeSize.
+func (s *candidate) roomFor(disk volume.DiskType, volumeSize int64) int64 {
+	var largest, total int64
 	var devices []string
 	for _, d := range s.Disks {
-		if d.Disk != disk || d.Fenced != "" || d.Missing || s.Drain.Has(d.Dir) {
+		if d.Disk != disk || !s.dirTakesData(d) {
 			continue
 		}
 		if isCounted := d.Device != "" && slices.Contains(devices, d.Device); isCounted {
 			continue
 		}
 		devices = append(devices, d.Device)
-		room := max(roomBeside(d, upload), 0)
-		largest, all = max(largest, room), all+room
+		room := max(roomBeside(d, volumeSize), 0)
+		largest, total = max(largest, room), total+room
 	}
-	return min(largest, all-s.incoming)
+	return min(largest, total-s.incoming)
 }
 
-// fitsRebuild reports whether s has room for n more bytes of the volume. They may fill its disk, which stops uploads,
-// only if the volume can bear no further loss, an operator empties another disk, or each node needs one of its shards.
-// Even then they leave the room to put a volume into shards, by which a full store frees itself.
+// fitsRebuild reports whether s has room for n more bytes of the volume. Normally room for uploads must be left. Even a
+// rebuild that may fill the disk leaves the room to put a volume into shards, by which a full store frees itself.
 func (d *draft) fitsRebuild(s *candidate, n int64) bool {
-	size, disk, isCoded := d.vol.size(), d.diskTypeOf(s, &d.next), d.settings.putsIntoShards(d.next.Spec)
-	isDrained := func(h volume.Holder) bool { return d.beingDrained(d.vol, h) }
-	mayFill := d.bearableLosses(d.vol) == 0 || slices.ContainsFunc(d.vol.Entry.InSync, isDrained) || d.needsEveryNode()
-	switch {
-	case mayFill && isCoded:
-		return s.roomFor(disk, 0) >= n+size/2
-	case mayFill:
-		return s.roomFor(disk, 0) >= n
-	case isCoded && d.next.Coding == nil && d.next.State == volume.StateFull: // of this copy, only a shard will stay
-		return s.roomFor(disk, size) >= n/4
+	size, disk := d.vol.size(), d.diskTypeOf(s, &d.next)
+	goesIntoShards := d.settings.putsIntoShards(d.next.Spec)
+	if d.mayFillDisks() {
+		if goesIntoShards {
+			forShards := size / 2
+			n += forShards
+		}
+		return s.roomFor(disk, noUploads) >= n
+	}
+	if isDueForShards := goesIntoShards && d.next.Coding == nil && d.next.State == volume.StateFull; isDueForShards {
+		n /= 4 // of this copy, only a shard will stay
 	}
 	return s.roomFor(disk, size) >= n
 }
 
-// needsEveryNode reports whether the shards of the volume can lie on no fewer nodes than take copies.
+// mayFillDisks reports whether a new copy of the volume matters more than room for uploads. That is so if the volume
+// can bear no further loss, an operator empties one of its disks, or each node needs one of its shards.
+func (d *draft) mayFillDisks() bool {
+	isDrained := func(h volume.Holder) bool { return d.beingDrained(d.vol, h) }
+	return d.bearableLosses(d.vol) == 0 || slices.ContainsFunc(d.vol.Entry.InSync, isDrained) || d.needsEveryNode()
+}
+
+// needsEveryNode reports whether the volume is in shards, and needs all nodes that take copies to spread them enough.
 func (d *draft) needsEveryNode() bool {
 	nodes := slices.DeleteFunc(slices.Clone(d.all), func(s *candidate) bool { return !s.acceptsCopies() })
 	return d.next.Coding != nil && len(nodes) <= d.vol.NodesNeeded()
@@ -70,30 +92,38 @@ func (c *candidates) bearableLosses(vol *Volume) int {
 	return vol.BearableLosses(func(h volume.Holder) bool { return c.isAlive(h) })
 }
 
-// BearableLosses returns how many of the copies in sync for which counts is true can be lost without a loss of files.
+// BearableLosses returns how many more copies vol can lose without a loss of files, whichever they are. Only the good
+// copies in sync are considered, and of these only those that counts accepts.
 func (vol *Volume) BearableLosses(counts func(volume.Holder) bool) int {
 	e := vol.Entry
 	isOut := func(h volume.Holder) bool { return !counts(h) || vol.isBad(h) }
 	left := slices.DeleteFunc(slices.Clone(e.InSync), isOut)
-	if e.Coding == nil || e.Coding.Stage == volume.CodingBegun {
+	if hasWholeCopies := e.Coding == nil || e.Coding.Stage == volume.CodingBegun; hasWholeCopies {
 		return max(len(left)-1, 0)
 	}
-	var seen uint32
-	shards := map[volume.Holder]int{}
-	for _, h := range left {
-		part := e.Coding.Shards(h.Copy) &^ seen
-		if r := vol.exactReport(h); r != nil {
-			part &= r.Shards.Here
-		}
-		seen |= part
-		shards[h] = bits.OnesCount32(part)
-	}
-	shardsLeftAfter := func(losses int) int { return bits.OnesCount32(seen) - worstCaseLoss(shards, losses) }
+	byHolder, total := vol.countDistinctShards(left)
+	shardsLeftAfter := func(losses int) int { return total - worstCaseLoss(byHolder, losses) }
 	losses := 0
 	for losses < len(left) && shardsLeftAfter(losses+1) >= e.Coding.Data {
 		losses++
 	}
 	return losses
+}
+
+// countDistinctShards counts the shards that each of the holders has. A shard that several have counts for the first.
+// A holder without a report is taken to have all that the entry gives it.
+func (vol *Volume) countDistinctShards(holders []volume.Holder) (byHolder map[volume.Holder]int, total int) {
+	var seen uint32
+	byHolder = map[volume.Holder]int{}
+	for _, h := range holders {
+		part := vol.Entry.Coding.Shards(h.Copy) &^ seen
+		if r := vol.exactReport(h); r != nil {
+			part &= r.Shards.Here
+		}
+		seen |= part
+		byHolder[h] = bits.OnesCount32(part)
+	}
+	return byHolder, bits.OnesCount32(seen)
 }
 
 // NodesNeeded returns on how many nodes the copies or shards of the volume must lie.

@@ -50,12 +50,13 @@ func measureFileSystems(v View, limit int64) (disks map[string]*fileSystemUse, v
 	at := map[Location]*fileSystemUse{}
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
-			if d.AllB == 0 || d.Missing || !n.Ready || n.Drain.Has(d.Dir) || n.Drain.Node {
+			isKnown := n.Ready && d.AllB > 0 && !d.Missing
+			isDrained := n.Drain.Node || n.Drain.Has(d.Dir)
+			if !isKnown || isDrained {
 				continue
 			}
 			name := fileSystemOf(n.ID, d)
-			const smallestUpload = 1
-			room := max(roomBeside(d, smallestUpload), 0)
+			room := max(roomBeside(d, smallestFiles), 0)
 			use := &fileSystemUse{all: int64(d.AllB), used: int64(d.AllB) - int64(d.FreeB), room: room}
 			disks[name] = cmp.Or(disks[name], use)
 			at[Location{Node: n.ID, Dir: d.Dir}] = disks[name]
@@ -72,21 +73,25 @@ func measureFileSystems(v View, limit int64) (disks map[string]*fileSystemUse, v
 	return disks, limit
 }
 
-// patienceOf returns the least patience that any of the disks allows, from 0 to 1. Without disks it is 0.
+// patienceOf returns how far compactions may wait, from 0 (not at all) to 1 (in full). That is the least that any of
+// the disks allows.
 func patienceOf(disks map[string]*fileSystemUse) float64 {
+	if len(disks) == 0 {
+		return 0
+	}
 	var total fileSystemUse
 	for _, fs := range disks {
 		total.all += fs.all
 		total.room += fs.room
 	}
-	patience := min(float64(len(disks)), 1)
+	patience := 1.0
 	for _, fs := range disks {
-		patience = max(min(patience, fs.patienceByFullness(), fs.patienceAfterLoss(total)), 0)
 		if fs.isSharedWithOthers() {
-			patience = 0
+			return 0
 		}
+		patience = min(patience, fs.patienceByFullness(), fs.patienceAfterLoss(total))
 	}
-	return patience
+	return max(patience, 0)
 }
 
 // patienceByFullness falls from 1 at patienceFrom to 0 at lowWatermark.
@@ -117,7 +122,7 @@ func (r GarbageRule) IsDue(vol *Volume) bool {
 	case vol.Entry.Coding != nil:
 		from = max(from, shardGarbageThreshold)
 	}
-	if vol.size() >= r.largeFrom {
+	if vol.size() >= r.largeFrom { // patience raises the share, at most to patientThreshold
 		from += r.patience * (patientThreshold - from)
 	}
 	return vol.GarbageShare() >= from

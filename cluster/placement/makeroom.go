@@ -41,14 +41,33 @@ type RoomWork struct {
 // IsComing reports whether the work is about to free room.
 func (w RoomWork) IsComing() bool { return len(w.Running) > 0 || w.Codes || w.rewrites }
 
-// PlanRoom finds the work that frees room, and closes open volumes if there are too many, or nothing else frees room.
-// deletedBytes returns those of deleted objects, which are about to become garbage of their volumes.
-func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() int64) (w RoomWork) {
+// PlanRoom finds the work that frees room. It also closes open volumes if there are too many, or nothing else frees
+// room. deletedBytes returns the size of the deleted objects, which are about to become garbage of their volumes.
+func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() int64) RoomWork {
 	p := newPlanner(v, settings)
-	var leading *Volume // a volume of that work
-	hasGarbage := false // that will be worth a rewrite before the store is full
+	w, example, hasGarbage := p.findRoomWork(code)
+	for _, open := range p.openByKind(v, code) {
+		closed := p.closeSurplus(open, code)
+		nothingFreesRoom := len(closed) == 0 && !w.IsComing() && !hasGarbage
+		if nothingFreesRoom {
+			closed = p.closeForRoom(open, code, deletedBytes)
+			w.Codes, example = len(closed) > 0, open[0]
+		}
+		w.Close = append(w.Close, closed...)
+	}
+	if w.IsComing() {
+		spec := example.Entry.Spec
+		room := p.uploadRoomFor(spec)
+		w.UploadRoom, w.Disk, w.IsTight = room.bytes, spec.Disk, room.isTight()
+	}
+	return w
+}
+
+// findRoomWork finds the compactions and encodings on pressed disks that are running or due. example is the first
+// volume that it has found. hasGarbage says that some volume will be worth a rewrite before the store is full.
+func (p *planner) findRoomWork(code CodeSettings) (w RoomWork, example *Volume, hasGarbage bool) {
 	isCompacting := func(r *volume.CopyReport) bool { return r.Compacting }
-	for vol := range v.eachVolume {
+	for vol := range p.view.eachVolume {
 		if !p.isPressed(vol) {
 			continue
 		}
@@ -57,30 +76,20 @@ func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() 
 			w.Running = append(w.Running, vol.Entry.Volume)
 			w.RewriteGain = max(w.RewriteGain, p.rewriteGain(vol))
 		case p.isBeingCoded(vol):
-			w.Running, w.Codes = append(w.Running, vol.Entry.Volume), true
+			w.Running = append(w.Running, vol.Entry.Volume)
+			w.Codes = true
 			w.Lenders = append(w.Lenders, p.lendersTo(vol)...)
-		case !w.Codes && p.isQueuedForShards(vol, code):
+		case !w.Codes && p.isQueuedForShards(vol, code): // the check is costly, and one such volume is enough
 			w.Codes = true
 		case !w.rewrites && p.mayRecode(vol, code) && p.canRecode(vol):
-			hasGarbage, w.rewrites = true, p.isWorthRecoding(vol, code)
+			hasGarbage = true
+			w.rewrites = p.isWorthRecoding(vol, code)
 		default:
 			continue
 		}
-		leading = cmp.Or(leading, vol)
+		example = cmp.Or(example, vol)
 	}
-	for _, open := range p.openByKind(v, code) {
-		closed := p.closeSurplus(open, code)
-		if len(closed) == 0 && !w.IsComing() && !hasGarbage {
-			closed = p.closeForRoom(open, code, deletedBytes)
-			w.Codes, leading = len(closed) > 0, open[0]
-		}
-		w.Close = append(w.Close, closed...)
-	}
-	if w.IsComing() {
-		room := p.uploadRoomFor(leading.Entry.Spec)
-		w.UploadRoom, w.Disk, w.IsTight = room.bytes, leading.Entry.Spec.Disk, room.isTight()
-	}
-	return w
+	return w, example, hasGarbage
 }
 
 // isBeingCoded reports whether vol is making its shards, or its holders are about to shed their whole copies.
@@ -108,7 +117,8 @@ func (p *planner) isQueuedForShards(vol *Volume, code CodeSettings) bool {
 // hasQueueForShards reports whether some volume is on its way into shards or out of them, or is about to be.
 func (p *planner) hasQueueForShards(code CodeSettings) bool {
 	for vol := range p.view.eachVolume {
-		if vol.isConverting() && !p.conversionHalted(vol) || p.isBeingCoded(vol) || p.isQueuedForShards(vol, code) {
+		isAdvancing := vol.isConverting() && !p.conversionHalted(vol)
+		if isAdvancing || p.isBeingCoded(vol) || p.isQueuedForShards(vol, code) {
 			return true
 		}
 	}
@@ -118,31 +128,29 @@ func (p *planner) hasQueueForShards(code CodeSettings) bool {
 // lendersTo lists the holders of vol whose disks have lent its new shards the room that they keep for a compaction.
 func (p *planner) lendersTo(vol *Volume) (nodes []volume.NodeID) {
 	for _, h := range slices.Concat(vol.Entry.InSync, vol.Entry.Joining) {
-		s := p.byID[h.Node]
-		lends := func(d volume.DiskReport) bool {
-			return s.hasWorkingDir(d) && roomBeside(d, 0)-s.incoming < int64(d.KeptB)
-		}
-		if s != nil && slices.ContainsFunc(s.Disks, lends) {
+		if s := p.byID[h.Node]; s != nil && slices.ContainsFunc(s.Disks, s.lendsKeptRoom) {
 			nodes = append(nodes, h.Node)
 		}
 	}
 	return nodes
 }
 
-// recodingShare returns the share of garbage from which a volume in shards is worth a rewrite and new shards, in a
-// tight store, or in one that is full to the brim.
-func (r GarbageRule) recodingShare(atBrim bool) float64 {
-	if atBrim {
-		return r.Threshold / shortThresholdDivisor / shortThresholdDivisor
-	}
-	return r.Threshold / shortThresholdDivisor
+// lendsKeptRoom reports whether the bytes on their way to s reach into the room that d keeps for a compaction.
+func (s *candidate) lendsKeptRoom(d volume.DiskReport) bool {
+	roomLeft := roomAboveMinimum(d) - s.incoming
+	return s.hasWorkingDir(d) && roomLeft < int64(d.KeptB)
 }
+
+// shareWhenTight returns the share of garbage from which a volume is worth a compaction where room is short.
+func (r GarbageRule) shareWhenTight() float64 { return r.Threshold / shortThresholdDivisor }
+
+// shareAtBrim returns the still lower share that is enough in a store that is full to the brim.
+func (r GarbageRule) shareAtBrim() float64 { return r.shareWhenTight() / shortThresholdDivisor }
 
 // returnsToShards reports whether vol has all its shards, and would get new ones by itself after a rewrite.
 func (p *planner) returnsToShards(vol *Volume, code CodeSettings) bool {
 	e := vol.Entry
-	isInShards := e.Coding != nil && e.Coding.Stage == volume.CodingDone
-	if !isInShards || vol.hasOperatorsMark() || e.State != volume.StateFull {
+	if !isInShards(e) || vol.hasOperatorsMark() || e.State != volume.StateFull {
 		return false
 	}
 	getsNewShards := code.appliesTo(e.Spec.Collection) && savesByShards(e.Spec)
@@ -152,8 +160,14 @@ func (p *planner) returnsToShards(vol *Volume, code CodeSettings) bool {
 // mayRecode reports whether vol would be rewritten and put into shards again if its store were full to the brim.
 func (p *planner) mayRecode(vol *Volume, code CodeSettings) bool {
 	isAutomatic := code.CanRewrite && code.Garbage.Threshold > 0
-	return isAutomatic && vol.GarbageShare() >= code.Garbage.recodingShare(true) && p.returnsToShards(vol, code) &&
-		vol.garbageBytes() >= volume.MinGarbage(p.sizeLimit(vol))
+	if !isAutomatic {
+		return false
+	}
+	hasGarbageShare := vol.GarbageShare() >= code.Garbage.shareAtBrim()
+	if !hasGarbageShare || !p.returnsToShards(vol, code) {
+		return false
+	}
+	return vol.garbageBytes() >= volume.MinGarbage(p.sizeLimit(vol))
 }
 
 // isWorthRecoding reports whether the store is so short of room that vol is to be rewritten and put into shards again.
@@ -162,7 +176,11 @@ func (p *planner) isWorthRecoding(vol *Volume, code CodeSettings) bool {
 		return false
 	}
 	room := p.uploadRoomFor(vol.Entry.Spec)
-	return room.isTight() && vol.GarbageShare() >= code.Garbage.recodingShare(room.volumes < brimBelow)
+	enough := code.Garbage.shareWhenTight()
+	if room.volumes < brimBelow {
+		enough = code.Garbage.shareAtBrim()
+	}
+	return room.isTight() && vol.GarbageShare() >= enough
 }
 
 // canRecode reports whether the rewrite of vol can begin once other work has ended.
@@ -177,20 +195,25 @@ func (p *planner) canRecode(vol *Volume) bool {
 // leavesRoomForShards reports whether the copies that rewrite vol leave the minimum of their disks free. The new shards
 // then fit where the old ones were.
 func (p *planner) leavesRoomForShards(vol *Volume, copies []volume.Holder) bool {
-	return !slices.ContainsFunc(copies, func(h volume.Holder) bool {
-		d, ok := p.diskOfCopy(vol, h)
-		return ok && roomBeside(d, 0) < int64(vol.liveBytes())
-	})
+	for _, h := range copies {
+		if d, isKnown := p.diskOfCopy(vol, h); isKnown && roomAboveMinimum(d) < int64(vol.liveBytes()) {
+			return false
+		}
+	}
+	return true
 }
 
-// rewriteGain returns RoomWork.RewriteGain for a volume that is being compacted. It is less than the garbage while the
-// disks lack the room for one volume, so that they gain that room.
+// rewriteGain returns how many bytes uploads may take for the running compaction of vol. It is 0 unless the store is
+// tight, and vol is rewritten from its shards into copies that take more room. The gain is the garbage of vol, times
+// the room for uploads in volumes, but at least half of it. So disks that lack the room for one volume regain it.
 func (p *planner) rewriteGain(vol *Volume) int64 {
 	room := p.uploadRoomFor(vol.Entry.Spec)
-	if vol.Entry.Coding == nil || !vol.growsByRewrite() || !room.isTight() {
+	grows := vol.Entry.Coding != nil && vol.growsByRewrite()
+	if !grows || !room.isTight() {
 		return 0
 	}
-	return int64(float64(vol.garbageBytes()) * max(room.volumes, 0.5))
+	shareForUploads := max(room.volumes, 0.5)
+	return int64(float64(vol.garbageBytes()) * shareForUploads)
 }
 
 func (vol *Volume) garbageBytes() int64 { return int64(vol.GarbageShare() * float64(vol.size())) }
@@ -207,10 +230,12 @@ func (p *planner) openByKind(v View, code CodeSettings) (lists [][]*Volume) {
 		if !takesNewFiles(e) || !vol.isBoundForShards(code) || !vol.allCopiesStable(p.candidates) {
 			continue
 		}
-		if _, listed := index[e.Spec]; !listed {
-			index[e.Spec], lists = len(lists), append(lists, nil)
+		if i, isListed := index[e.Spec]; isListed {
+			lists[i] = append(lists[i], vol)
+		} else {
+			index[e.Spec] = len(lists)
+			lists = append(lists, []*Volume{vol})
 		}
-		lists[index[e.Spec]] = append(lists[index[e.Spec]], vol)
 	}
 	for _, list := range lists {
 		slices.SortFunc(list, func(a, b *Volume) int {
@@ -233,16 +258,16 @@ func (p *planner) closeSurplus(open []*Volume, code CodeSettings) (steps []Step)
 
 func (s Settings) allowedOpen(spec volume.Spec) int { return max(maxOpen, s.writableTarget(spec)) }
 
-// closeForRoom closes the largest of the open volumes of one spec, if it is larger than the room that each disk has
-// left. Closing volumes sooner would leave many small ones. So it also waits while deleted objects are about to free
-// more.
+// closeForRoom closes at most one of the open volumes of a spec, so that it goes into shards. It takes the first, and
+// so the largest, that is larger than the room which each disk has left. Closing volumes sooner would leave many small
+// ones. For the same reason it closes none while deleted objects are about to free much room.
 func (p *planner) closeForRoom(open []*Volume, code CodeSettings, deletedBytes func() int64) []Step {
 	for _, vol := range open {
-		room, limit := p.uploadRoomFor(vol.Entry.Spec), p.sizeLimit(vol)
 		if !p.exceedsRoom(vol) || !p.isWorthClosing(vol, code) {
 			continue
 		}
-		if deletedBytes() > max(room.bytes, limit/smallVolumeDivisor) {
+		roomLeft, smallVolume := p.uploadRoomFor(vol.Entry.Spec).bytes, p.sizeLimit(vol)/smallVolumeDivisor
+		if deletedBytes() > max(roomLeft, smallVolume) {
 			return nil
 		}
 		return []Step{p.closingStep(vol, "the disks are nearly full")}
@@ -297,9 +322,9 @@ func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
 	return p.open[spec] >= maxOpen
 }
 
-// allowedGrowth returns how many volumes of spec may be created ahead of need. Each stays for good, so a store that
-// goes into shards makes none while others are about to open again: those that wait for room, and in a tight store
-// those that are compacted.
+// allowedGrowth returns how many volumes of spec may be created ahead of need. There is a limit only if they go into
+// shards and none is degraded. A new volume stays for good, so none is made in the place of one that will open again.
+// That holds for volumes that wait for room, and in a tight store for those that are compacted.
 func (p *planner) allowedGrowth(spec volume.Spec, d demand) int {
 	switch {
 	case !p.settings.putsIntoShards(spec) || d.degraded > 0:

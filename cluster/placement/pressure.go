@@ -61,27 +61,28 @@ func (p *planner) uploadRoomFor(spec volume.Spec) uploadRoom {
 }
 
 func (p *planner) measureUploadRoom(spec volume.Spec) uploadRoom {
-	var rooms []int64
-	var limits int64
+	var nodeRooms []int64
+	var oneVolumeOnEachDisk int64 // in bytes
 	for _, s := range p.all {
 		takesNoUploads := func(d volume.DiskReport) bool { return d.Disk != spec.Disk || !s.hasWorkingDir(d) }
 		dirs := slices.DeleteFunc(slices.Clone(s.Disks), takesNoUploads)
 		if !s.Ready || len(dirs) == 0 {
 			continue
 		}
-		room := -s.incoming
+		var room int64
 		for _, d := range dirs {
-			room += max(roomBeside(d, 0)-int64(d.KeptB), 0)
-			limits += d.VolumeLimit(p.settings.VolumeLimit)
+			room += max(roomAboveMinimum(d)-int64(d.KeptB), 0)
+			oneVolumeOnEachDisk += d.VolumeLimit(p.settings.VolumeLimit)
 		}
-		rooms = append(rooms, max(room, 0))
+		nodeRooms = append(nodeRooms, max(room-s.incoming, 0))
 	}
-	room := uploadRoom{volumes: math.Inf(1)} // without disks, the trouble is not one of room
-	if copies := min(spec.Placement.Copies(), len(rooms)); copies > 0 {
-		room.bytes = evenShare(rooms, copies)
-		room.volumes = float64(room.bytes) * float64(copies) / float64(limits)
+	if len(nodeRooms) == 0 { // without disks, the trouble is not one of room
+		return uploadRoom{volumes: math.Inf(1)}
 	}
-	return room
+	copies := min(spec.Placement.Copies(), len(nodeRooms))
+	bytes := evenShare(nodeRooms, copies)
+	onAllDisks := float64(bytes) * float64(copies)
+	return uploadRoom{bytes: bytes, volumes: onAllDisks / float64(oneVolumeOnEachDisk)}
 }
 
 // roomiestFor returns which nodes are best for a new volume of spec: those with room for a full one on a disk that is
@@ -93,28 +94,36 @@ func (c *candidates) roomiestFor(spec volume.Spec) func(*candidate) bool {
 	}
 	slices.Sort(rooms)
 	return func(s *candidate) bool {
-		enough := rooms[max(len(rooms)-spec.Placement.Copies(), 0)] // so that there is a node for each copy
+		enough := nthLargest(rooms, spec.Placement.Copies()) // so that there is a node for each copy
 		return s.hasFreeSlot(spec.Disk) && s.roomForNewVolume(spec.Disk) >= enough
 	}
 }
 
-// roomForNewVolume returns the room in the best directory of s. All nodes that have plenty return math.MaxInt64, so
-// that they count as equal.
+// nthLargest returns the n-th largest of the ascending values, or the smallest if there are fewer than n.
+func nthLargest(ascending []int64, n int) int64 { return ascending[max(len(ascending)-n, 0)] }
+
+// roomForNewVolume returns the room for uploads in the best directory of s. It returns math.MaxInt64 if a full volume
+// fits there and the disk is not nearly full, so that all nodes with plenty of room count as equal.
 func (s *candidate) roomForNewVolume(disk volume.DiskType) (room int64) {
+	if !s.acceptsCopies() {
+		return 0
+	}
 	for _, d := range s.Disks {
-		if d.Disk == disk && s.acceptsCopies() && s.dirTakesCopies(d) {
-			kept := int64(d.KeptB) // as much as a full volume has
-			room = max(room, roomBeside(d, 0)-kept-s.incoming)
-			if room >= kept && !usedAbove(d, highWatermark) {
-				return math.MaxInt64
-			}
+		if d.Disk != disk || !s.dirTakesCopies(d) {
+			continue
+		}
+		fullVolume := int64(d.KeptB) // a disk keeps the room of one for compactions
+		room = max(room, roomAboveMinimum(d)-fullVolume-s.incoming)
+		if room >= fullVolume && !usedAbove(d, highWatermark) {
+			return math.MaxInt64
 		}
 	}
 	return room
 }
 
-// evenShare returns how large each of so many pieces can be, if no two may lie on the same place. The room of a place
-// that is much larger than the others is of no use.
+// evenShare returns how many bytes of data fit into the rooms, if each byte takes room in so many different ones. That
+// is the sum of the rooms divided by pieces, unless one room is larger than that share. Such a room can take only one
+// piece of each byte, so the other pieces have to share the other rooms.
 func evenShare(rooms []int64, pieces int) int64 {
 	if len(rooms) < pieces {
 		return 0
@@ -125,10 +134,11 @@ func evenShare(rooms []int64, pieces int) int64 {
 		sum += r
 	}
 	for _, largest := range slices.Backward(rooms) {
-		if largest <= sum/int64(pieces) {
+		if share := sum / int64(pieces); largest <= share {
 			break
 		}
-		sum, pieces = sum-largest, pieces-1
+		sum -= largest // it takes one piece, and the rest of it is of no use
+		pieces--
 	}
 	return sum / int64(pieces)
 }
@@ -136,8 +146,10 @@ func evenShare(rooms []int64, pieces int) int64 {
 // isBoundForShards reports whether vol is kept in copies only until it is full, or until its turn has come.
 func (vol *Volume) isBoundForShards(code CodeSettings) bool {
 	e := vol.Entry
-	isWanted := e.Form == volume.FormShards || e.Form == "" && code.appliesTo(e.Spec.Collection)
-	return e.Coding == nil && isWanted && savesByShards(e.Spec) && e.State.Changeable()
+	isAutomatic := !vol.hasOperatorsMark() && code.appliesTo(e.Spec.Collection)
+	isWanted := e.Form == volume.FormShards || isAutomatic
+	isPossible := e.Coding == nil && savesByShards(e.Spec) && e.State.Changeable()
+	return isWanted && isPossible
 }
 
 // savesByShards reports whether volumes of spec are worth putting into shards. Those that expire are not, and a single
@@ -149,11 +161,12 @@ func sheddable(v View, code CodeSettings) map[Location]int64 {
 	bytes := map[Location]int64{}
 	for vol := range v.eachVolume {
 		coding := vol.Entry.Coding
+		headsForShards := coding != nil && coding.Stage != volume.CodingPlain
 		for _, c := range vol.Copies {
 			switch at := (Location{Node: c.Node, Dir: c.Report.Dir}); {
 			case vol.isBoundForShards(code):
 				bytes[at] += c.Report.Size
-			case coding != nil && coding.Stage != volume.CodingPlain && c.Report.Whole > 0:
+			case headsForShards && c.Report.Whole > 0: // the copy has yet to shed the encoded bytes
 				bytes[at] += coding.End
 			}
 		}
@@ -167,27 +180,21 @@ type shardRoom struct {
 	later int64 // once its whole copies are shed
 }
 
-// shardRoomOn returns the room that s has for shards of vol, and false if it has no directory for them.
+// shardRoomOn returns the room for shards of vol in the best directory of s, and false if s has no directory for them.
 func (p *planner) shardRoomOn(s *candidate, vol *Volume, code CodeSettings) (best shardRoom, ok bool) {
-	if p.sheddable == nil {
-		p.sheddable = sheddable(p.view, code)
-	}
-	var own *volume.CopyReport // beside which a holder puts its shards
+	var own *volume.CopyReport // on the copy of vol that s has in sync
 	if volume.HasNode(vol.Entry.InSync, s.ID) {
 		own = vol.reportFrom(s.ID)
 	}
+	mayBorrow := !slices.Contains(code.Compacting, s.ID)
 	for _, d := range s.Disks {
-		isPlace := d.Disk == p.diskTypeOf(s, vol.Entry) && d.Used < d.Max
-		if own != nil {
-			isPlace = own.Dir == d.Dir || own.Dir == ""
-		}
-		if !isPlace || !s.hasWorkingDir(d) {
+		if !p.isDirForShards(s, d, vol.Entry, own) {
 			continue
 		}
-		whole := p.sheddable[Location{Node: s.ID, Dir: d.Dir}]
-		room := shardRoom{now: roomBeside(d, 0) - int64(d.KeptB) - s.incoming}
-		room.later = room.now + whole
-		if !slices.Contains(code.Compacting, s.ID) {
+		whole := p.sheddableAt(Location{Node: s.ID, Dir: d.Dir}, code)
+		spare := roomAboveMinimum(d) - int64(d.KeptB) - s.incoming
+		room := shardRoom{now: spare, later: spare + whole}
+		if mayBorrow {
 			l := loan{whole: whole, byHolder: own != nil, debt: p.debtOfHolders(vol), isLastResort: !code.AwaitsRoom}
 			room.now = max(room.now, s.roomWithLoan(d, l))
 		}
@@ -198,6 +205,27 @@ func (p *planner) shardRoomOn(s *candidate, vol *Volume, code CodeSettings) (bes
 	return best, ok
 }
 
+// isDirForShards reports whether s may put shards of e into its directory d. A node with a copy of e, on which own is
+// the report, puts them beside that copy. Any other node needs a free slot.
+func (p *planner) isDirForShards(s *candidate, d volume.DiskReport, e *volume.Entry, own *volume.CopyReport) bool {
+	switch {
+	case !s.hasWorkingDir(d):
+		return false
+	case own != nil:
+		return own.Dir == d.Dir || own.Dir == ""
+	}
+	return d.Disk == p.diskTypeOf(s, e) && d.Used < d.Max
+}
+
+// sheddableAt returns the bytes of the whole copies in one directory that shards will replace. They are counted once
+// for a plan.
+func (p *planner) sheddableAt(at Location, code CodeSettings) int64 {
+	if p.sheddable == nil {
+		p.sheddable = sheddable(p.view, code)
+	}
+	return p.sheddable[at]
+}
+
 // loan describes shards that would borrow the room which a disk keeps for compactions.
 type loan struct {
 	whole        int64 // bytes of the disk's whole copies, which will repay it
@@ -206,47 +234,55 @@ type loan struct {
 	isLastResort bool  // no other work frees room
 }
 
-// roomWithLoan returns the room for shards in d if they may borrow.
-//
-// A holder of the volume lends all, since it is repaid at once. Another disk lends up to its whole copies, and keeps
-// the room for its own shards of one of them. If the volume's holders are in debt, only these shards can end that. Then
-// every disk lends, and as a last resort even a part of its minimum, since uploads may have taken that too. But no disk
-// is left with a larger debt than theirs, once its own whole copies have repaid what they can. Otherwise the uploads to
-// large disks would overdraw the small ones for good.
+// roomWithLoan returns the room for shards in d if they may borrow the room that d keeps for compactions.
 func (s *candidate) roomWithLoan(d volume.DiskReport, l loan) int64 {
-	spare, kept := roomBeside(d, 0)-s.incoming+s.heldBackOn(d), int64(d.KeptB)
-	lendableMinimum := int64(d.MinFreeB) / 8 * 7
-	utmost := spare + lendableMinimum
+	kept := int64(d.KeptB)
+	withAllKept := roomAboveMinimum(d) - s.incoming + s.heldBackOn(d)
+	withoutLoan := withAllKept - kept
+	withMostOfMinimum := withAllKept + int64(d.MinFreeB)/8*7
 	repayable := min(l.whole, kept)
-	room := spare - kept + repayable
+	holdersInDebt := l.debt > 0 // only these shards can end that, so every disk lends
 	awaitsNoShards := s.incoming == s.catchingUp
+
+	var room int64
 	switch {
-	case l.debt > 0 && l.isLastResort && awaitsNoShards:
-		room = utmost
-	case l.debt > 0, l.byHolder:
-		room = spare
+	case holdersInDebt && l.isLastResort && awaitsNoShards: // uploads may have taken a part of the minimum too
+		room = withMostOfMinimum
+	case holdersInDebt:
+		room = withAllKept
+	case l.byHolder: // it is repaid at once, when it sheds its whole copy
+		room = withAllKept
+	default:
+		room = withoutLoan + repayable
 	}
-	if !l.byHolder {
-		forOwnShards := repayable / 2
-		toSameDebt := spare - kept + l.whole + l.debt
-		room = min(room, utmost-forOwnShards, toSameDebt)
+	if l.byHolder {
+		return room
 	}
-	return room
+	// Any other disk keeps the room for its own shards of one of its whole copies. And after these have repaid what they
+	// can, its debt must not exceed the holders'. Otherwise uploads to large disks would overdraw small ones for good.
+	forOwnShards := repayable / 2
+	upToSameDebt := withoutLoan + l.whole + l.debt
+	return min(room, withMostOfMinimum-forOwnShards, upToSameDebt)
 }
 
-// heldBackOn returns the bytes that copies which catch up cannot write to d, since they stop at the room that it keeps
-// for compactions. They wait for shards, so shards must not wait for them.
+// heldBackOn returns how many of the bytes that are catching up on s cannot be written to d. Such copies stop at the
+// room that d keeps for compactions, and wait until shards free more. So shards may take the room of these bytes.
 func (s *candidate) heldBackOn(d volume.DiskReport) int64 {
-	fits := roomBeside(d, 0) + int64(d.MinFreeB)/4*3 - int64(d.KeptB)
-	return max(s.catchingUp-max(fits, 0), 0)
+	usableMinimum := int64(d.MinFreeB) / 4 * 3
+	writable := max(roomAboveMinimum(d)+usableMinimum-int64(d.KeptB), 0)
+	return max(s.catchingUp-writable, 0)
 }
 
-// debtOfHolders returns the most that a disk with a copy of vol lacks of the room that it keeps for compactions. Up to
-// a quarter of that room counts as no debt.
+// debtOfHolders returns the largest debt of any disk with a copy of vol in sync. A disk's debt is what it lacks of the
+// room that it keeps for compactions. A disk that still has three quarters of that room has no debt.
 func (c *candidates) debtOfHolders(vol *Volume) (debt int64) {
 	for _, h := range vol.Entry.InSync {
-		if d, ok := c.diskOfCopy(vol, h); ok && roomBeside(d, 0) < int64(d.KeptB)/4*3 {
-			debt = max(debt, int64(d.KeptB)-roomBeside(d, 0))
+		d, ok := c.diskOfCopy(vol, h)
+		if !ok {
+			continue
+		}
+		if room, kept := roomAboveMinimum(d), int64(d.KeptB); room < kept/4*3 {
+			debt = max(debt, kept-room)
 		}
 	}
 	return debt

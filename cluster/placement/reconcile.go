@@ -127,7 +127,7 @@ type planner struct {
 	awaited    []volume.NodeID // see awaitedNodes
 
 	view        View
-	sheddable   map[Location]int64         // filled by shardRoomOn
+	sheddable   map[Location]int64         // filled by sheddableAt
 	uploadRooms map[volume.Spec]uploadRoom // filled by uploadRoomFor
 }
 
@@ -285,7 +285,8 @@ func (d *draft) adjustCopies() {
 	if d.next.State == volume.StateExpired {
 		return
 	}
-	if held := d.holdJoinsForCompaction(); held {
+	if d.mustCompactFirst() {
+		d.clearWayForCompaction()
 		return
 	}
 	d.markMisplacedCopies()

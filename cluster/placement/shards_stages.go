@@ -166,7 +166,7 @@ func (d *draft) haveRoomToDecode(copies []volume.CopyID) bool {
 			return false
 		}
 		disk, isKnown := d.diskOfCopy(d.vol, h)
-		return isKnown && roomBeside(disk, 0) < 2*d.next.Coding.End
+		return isKnown && roomAboveMinimum(disk) < 2*d.next.Coding.End
 	})
 }
 

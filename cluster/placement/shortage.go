@@ -106,7 +106,8 @@ func (c *candidates) copiesOnTightDisks(v View) map[string][]storedCopy {
 	for _, s := range c.all {
 		for _, d := range s.Disks {
 			isWritable := d.AllB > 0 && d.Fenced == "" // and its size is known
-			if d.Full || isWritable && d.FreeB < shortFactor*maxCompaction {
+			mayBeShort := isWritable && d.FreeB < shortFactor*maxCompaction
+			if d.Full || mayBeShort {
 				name := fileSystemOf(s.ID, d)
 				copies[name] = nil // it is listed even if it has no copies
 				names[Location{Node: s.ID, Dir: d.Dir}] = name
@@ -127,16 +128,16 @@ func (c *candidates) copiesOnTightDisks(v View) map[string][]storedCopy {
 }
 
 // garbageOf lists the volumes with a copy on the short disk d whose garbage is worth a compaction, the most garbage
-// first. The garbage must have a minimum size, and be a share of the copy of threshold/shortThresholdDivisor, or any
-// share if d is full. A volume in shards always needs a large share: with less, its compacted whole copies would take
-// more space than its shards.
+// first. The garbage must have a minimum size. Unless d is full, it must also reach a lowered threshold. A volume in
+// shards always needs a large share: with less, its compacted whole copies would take more space than its shards.
 func (c *candidates) garbageOf(
 	copies []storedCopy, d volume.DiskReport, settings Settings, threshold float64,
 ) (out []Garbage) {
 	minBytes, listed := volume.MinGarbage(d.VolumeLimit(settings.VolumeLimit)), map[volume.ID]bool{}
 	for _, stored := range copies {
 		vol, bytes := stored.vol, stored.report.Stats().Garbage()
-		isWorth := d.Full || float64(bytes) >= threshold/shortThresholdDivisor*float64(stored.report.Size)
+		worthFrom := threshold / shortThresholdDivisor * float64(stored.report.Size)
+		isWorth := d.Full || float64(bytes) >= worthFrom
 		if vol.Entry.Coding != nil {
 			isWorth = vol.isWorthARewriteForSpace(threshold)
 		}
@@ -160,8 +161,8 @@ func CompactableForRoom(v View, shortages []Shortage) []Volume {
 	wanted, listed := View{Nodes: v.Nodes, Strays: v.Strays}, map[volume.ID]bool{}
 	for _, s := range shortages {
 		for _, g := range s.Garbage {
-			if id := g.Volume.Entry.Volume; g.Lacks == 0 && !listed[id] {
-				// Lacks: the bytes that a disk lacks for the compaction
+			id, hasRoomToCompact := g.Volume.Entry.Volume, g.Lacks == 0
+			if hasRoomToCompact && !listed[id] {
 				listed[id] = true
 				wanted.Volumes = append(wanted.Volumes, *g.Volume)
 			}
@@ -179,13 +180,8 @@ func ObstacleToCompaction(v View, vol *Volume) Obstacle {
 // for the new files, or the last attempt has failed. It returns the zero Obstacle if there is none.
 func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
 	e, primary := vol.Entry, vol.reportFrom(vol.Entry.Primary)
-	isMissing := func(h volume.Holder) bool { return !c.isAlive(h) || vol.isBad(h) }
-	lacksCopies := func() bool {
-		needed := max(e.Copies(), e.Wholes()) // after a loss, the shards may be on fewer nodes than are to become whole
-		return len(e.Joining) > 0 || len(e.InSync) < needed || slices.ContainsFunc(e.InSync, isMissing)
-	}
 	switch {
-	case primary == nil || e.Unsure || lacksCopies():
+	case primary == nil || e.Unsure || c.lacksCopiesToCompact(vol):
 		return Obstacle{Why: "a copy is down or not in sync"}
 	case !e.State.Changeable():
 		return Obstacle{Why: "it is read-only"}
@@ -193,15 +189,25 @@ func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
 		return Obstacle{}
 	}
 	lacking := c.disksWithoutRoom(vol, primary.Stats().CompactedSize())
-	tooFewWithRoom := len(e.InSync)-len(lacking) < e.Wholes()
-	// A plain volume needs room at every copy. One in shards needs it only at as many as are to become whole.
-	if tooFewWithRoom || len(lacking) > 0 && e.Coding == nil {
+	needRoom := len(e.InSync)
+	if e.Coding != nil { // only the copies that are to become whole write new files
+		needRoom = e.Wholes()
+	}
+	if haveRoom := len(e.InSync) - len(lacking); haveRoom < needRoom {
 		return lacking[0]
 	}
 	if primary.Compaction != "" { // none is running, so this says why the last one was abandoned
 		return Obstacle{Why: "the last attempt was " + primary.Compaction}
 	}
 	return Obstacle{}
+}
+
+// lacksCopiesToCompact reports whether a copy of vol is missing, joining, down or bad.
+func (c *candidates) lacksCopiesToCompact(vol *Volume) bool {
+	e := vol.Entry
+	needed := max(e.Copies(), e.Wholes()) // after a loss, the shards may be on fewer nodes than are to become whole
+	isUnusable := func(h volume.Holder) bool { return !c.isAlive(h) || vol.isBad(h) }
+	return len(e.Joining) > 0 || len(e.InSync) < needed || slices.ContainsFunc(e.InSync, isUnusable)
 }
 
 // disksWithoutRoom returns an obstacle for each copy of vol in sync whose disk lacks the room to compact it into files

@@ -8,7 +8,8 @@ import (
 	"weedd/volume"
 )
 
-// MayLackRoom reports whether the loss of so many nodes can leave a shortfall. It needs no volumes.
+// MayLackRoom is a quick check for Shortfall that needs no volumes. It returns false if the loss of so many nodes
+// surely leaves no shortfall, because that many of the fullest disks would fit on the one with the least room.
 func MayLackRoom(nodes []Node, losses int) bool {
 	mostUsed, leastRoom := int64(0), int64(math.MaxInt64)
 	for _, n := range nodes {
@@ -17,15 +18,15 @@ func MayLackRoom(nodes []Node, losses int) bool {
 		}
 		for _, d := range n.Disks {
 			mostUsed = max(mostUsed, int64(d.AllB)-int64(d.FreeB))
-			leastRoom = min(leastRoom, roomBeside(d, 1))
+			leastRoom = min(leastRoom, roomBeside(d, smallestFiles))
 		}
 	}
 	return int64(losses)*mostUsed > leastRoom
 }
 
-// Shortfall places the copies of a node elsewhere, on paper, and returns the bytes for which the disks have no room
-// while uploads go on. With a dir, only the copies in that directory count. A copy that no node could take, however
-// empty, does not count. Copies that volumes lack count too, since an entry forgets the copies of a disk that fails.
+// Shortfall returns how many bytes could not be rebuilt for lack of room, if a node were lost while uploads go on. With
+// a dir, only that directory is lost. A copy that no node could take, however empty, does not count. Copies that
+// volumes lack already do count, since an entry forgets the copies of a disk that fails.
 func Shortfall(v View, node volume.NodeID, dir string) int64 {
 	withoutRoom, _ := shortfall(v, loss{nodes: []volume.NodeID{node}, dir: dir})
 	return withoutRoom
@@ -52,32 +53,33 @@ type loss struct {
 
 func (l loss) hits(node volume.NodeID) bool { return slices.Contains(l.nodes, node) }
 
-// copiesToReplace returns the holders that vol would lose. If it loses none but lacks a copy, the zero Holder stands
-// for that.
+// copiesToReplace returns the copies of vol that the loss takes. If it takes none, but vol lacks a copy already, it
+// returns one zero Holder for that missing copy.
 func (l loss) copiesToReplace(vol *Volume) (lost []volume.Holder) {
 	for _, node := range l.nodes {
-		if h, _, holds := vol.Entry.Holder(node); holds && (l.dir == "" || !vol.isOutsideDir(h, l.dir)) {
+		if h, holds := vol.holderAt(Location{Node: node, Dir: l.dir}); holds {
 			lost = append(lost, h)
 		}
 	}
 	if len(lost) == 0 && vol.lacksHolders() {
-		return []volume.Holder{{}}
+		return []volume.Holder{noHolder}
 	}
 	return lost
 }
 
-// shortfall returns the lost bytes for which the nodes lack room, and those that none could take, however empty.
+// shortfall places the copies that l takes on other nodes, on paper. It returns the bytes for which the nodes lack
+// room, and the bytes that no node could take, however empty.
 func shortfall(v View, l loss) (withoutRoom, withoutNode int64) {
 	p := newPlanner(v, Settings{})
 	for vol := range v.eachVolume {
-		lost := l.copiesToReplace(vol)
+		e, lost := vol.Entry, l.copiesToReplace(vol)
 		if len(lost) == 0 {
 			continue
 		}
-		holders := slices.DeleteFunc(volume.NodesOf(slices.Concat(vol.Entry.InSync, vol.Entry.Joining)), l.hits)
-		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, vol.Entry), 1) }
+		holders := slices.DeleteFunc(volume.NodesOf(slices.Concat(e.InSync, e.Joining)), l.hits)
+		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, e), smallestFiles) }
 		for _, h := range lost {
-			if isBeingReplaced := vol.Entry.Coding == nil && len(holders) >= vol.Entry.Copies(); isBeingReplaced {
+			if hasEnoughCopies := e.Coding == nil && len(holders) >= e.Copies(); hasEnoughCopies {
 				break
 			}
 			heirs, size := p.heirsOf(vol, holders, l), vol.expectedBytes(h)
@@ -106,15 +108,21 @@ func (vol *Volume) lacksHolders() bool {
 // heirsOf lists the nodes that could take a lost copy of vol beside its other holders, if they had room.
 func (p *planner) heirsOf(vol *Volume, others []volume.NodeID, l loss) (heirs []*candidate) {
 	e := vol.Entry
-	mayDoubleUp := e.Coding != nil && len(others) >= vol.NodesNeeded()
-	for _, s := range p.all {
+	holdersMayTakeMore := e.Coding != nil && len(others) >= vol.NodesNeeded()
+	mayInherit := func(s *candidate) bool {
+		isLost := l.hits(s.ID) && l.dir == ""
 		switch {
-		case !s.acceptsCopies() || l.hits(s.ID) && l.dir == "":
+		case isLost || !s.acceptsCopies():
+			return false
 		case slices.Contains(others, s.ID):
-			if mayDoubleUp {
-				heirs = append(heirs, s)
-			}
-		case e.Coding != nil || p.fitsPlacement(e.Spec.Placement, append(slices.Clip(others), s.ID)):
+			return holdersMayTakeMore
+		case e.Coding != nil:
+			return true
+		}
+		return p.fitsPlacement(e.Spec.Placement, append(slices.Clip(others), s.ID))
+	}
+	for _, s := range p.all {
+		if mayInherit(s) {
 			heirs = append(heirs, s)
 		}
 	}

@@ -59,7 +59,7 @@ func (p *planner) freesGarbage(vol *Volume, code CodeSettings) bool {
 	if p.mayRecode(vol, code) { // it may lack room now, because another volume has its turn
 		return true
 	}
-	isWorth := threshold > 0 && vol.GarbageShare() >= threshold/shortThresholdDivisor
+	isWorth := threshold > 0 && vol.GarbageShare() >= code.Garbage.shareWhenTight()
 	if vol.Entry.Coding != nil {
 		isWorth = vol.isWorthARewriteForSpace(threshold)
 	}
@@ -86,31 +86,42 @@ func (pr Prospect) Usable(disks map[volume.NodeID][]SharedDisk, spec volume.Spec
 	copies := spec.Placement.Copies()
 	fullVolume := pr.fullVolume(disks, copies)
 	var rooms, roomsAfterShedding []int64
-	allHaveHoles := true
+	canShed := true // that takes file systems with holes
 	for node, dirs := range disks {
-		room, shed := int64(0), -pr.incoming[node]
-		for _, d := range dirs {
-			at := Location{Node: node, Dir: d.Dir}
-			kept := max(int64(d.KeptB), min(fullVolume, int64(d.AllB/4)))
-			spare := pr.Freeable[at] + (int64(d.FreeB)-int64(d.MinFreeB)-kept)/d.Sharers
-			allHaveHoles = allHaveHoles && !d.NoHoles
-			room += max(spare, 0)
-			shed += max(spare+pr.sheddable[at], 0)
+		room, afterShedding := pr.roomOfNode(node, dirs, fullVolume)
+		rooms, roomsAfterShedding = append(rooms, room), append(roomsAfterShedding, afterShedding)
+		if slices.ContainsFunc(dirs, func(d SharedDisk) bool { return d.NoHoles }) {
+			canShed = false
 		}
-		rooms, roomsAfterShedding = append(rooms, room), append(roomsAfterShedding, max(shed, 0))
 	}
-	const usualWidth = 6 // of 4+2
+	const usualWidth = 6 // the nodes for 4+2 shards
 	width := max(min(len(rooms), usualWidth), 1)
-	u.Bytes, u.Even = evenShare(rooms, copies), int64(width)*evenShare(rooms, width)
-	if !pr.code.appliesTo(spec.Collection) || !savesByShards(spec) || !allHaveHoles {
+	u.Bytes = evenShare(rooms, copies)
+	u.Even = int64(width) * evenShare(rooms, width)
+	if goesIntoShards := pr.code.appliesTo(spec.Collection) && savesByShards(spec) && canShed; !goesIntoShards {
 		return u
 	}
 	inShards, widest := pr.code.fillWithShards(roomsAfterShedding, spec.Placement, fullVolume)
 	if widest.data > 0 {
-		u.Bytes = max(u.Bytes, inShards+evenShare(roomsAfterShedding, copies)-pr.toBeCoded)
+		inCopies := evenShare(roomsAfterShedding, copies) // in the room that the shards have left
+		u.Bytes = max(u.Bytes, inShards+inCopies-pr.toBeCoded)
 		u.Data, u.Parity = widest.data, widest.parity
 	}
 	return u
+}
+
+// roomOfNode returns the room in the directories of a node once compactions have freed what they can. afterShedding
+// adds the whole copies that shards will replace, and leaves out the bytes that are on their way.
+func (pr Prospect) roomOfNode(node volume.NodeID, dirs []SharedDisk, fullVolume int64) (room, afterShedding int64) {
+	for _, d := range dirs {
+		at := Location{Node: node, Dir: d.Dir}
+		forCompaction := max(int64(d.KeptB), min(fullVolume, int64(d.AllB/4)))
+		onFileSystem := int64(d.FreeB) - int64(d.MinFreeB) - forCompaction
+		spare := pr.Freeable[at] + onFileSystem/d.Sharers
+		room += max(spare, 0)
+		afterShedding += max(spare+pr.sheddable[at], 0)
+	}
+	return room, max(afterShedding-pr.incoming[node], 0)
 }
 
 // fullVolume returns the size of the largest volume that the disks allow with so many copies.
@@ -127,7 +138,7 @@ func (pr Prospect) fullVolume(disks map[volume.NodeID][]SharedDisk, copies int) 
 		return 0
 	}
 	slices.Sort(limits)
-	return limits[max(len(limits)-copies, 0)]
+	return nthLargest(limits, copies)
 }
 
 // fillWithShards fills the rooms of nodes with the shards of full volumes, on paper, and leaves in rooms what remains.
@@ -146,7 +157,7 @@ func (c CodeSettings) fillWithShards(
 		if widest.data == 0 {
 			widest = scheme
 		}
-		mostOnOneNode := (shards + needed - 1) / needed
+		mostOnOneNode := divideUp(shards, needed)
 		for onOneNode := 1; onOneNode <= mostOnOneNode; onOneNode++ {
 			length := takeShards(rooms, shards, onOneNode)
 			bytes += scheme.withoutPadding(length*int64(scheme.data), fullVolume)
@@ -160,15 +171,18 @@ func (c CodeSettings) fillWithShards(
 func (l shardLayout) withoutPadding(bytes, volumeSize int64) int64 {
 	block := l.shardLength(1)
 	padding := float64(block) / 2 * float64(l.data)
-	return int64(float64(bytes) * float64(volumeSize) / (float64(volumeSize) + padding))
+	paddedSize := float64(volumeSize) + padding
+	return int64(float64(bytes) * float64(volumeSize) / paddedSize)
 }
 
-// takeShards takes from rooms the longest shards that fit, of which a node has up to onOneNode. It returns their
-// length.
+// takeShards finds the greatest length at which so many shards fit into the rooms of the nodes, with at most onOneNode
+// of them on a node. It returns that length, and subtracts the shards from rooms.
 func takeShards(rooms []int64, shards, onOneNode int) (length int64) {
-	var places []int64
+	var places []int64 // each room is split into onOneNode equal places, for one shard each
 	for _, room := range rooms {
-		places = append(places, slices.Repeat([]int64{room / int64(onOneNode)}, onOneNode)...)
+		for range onOneNode {
+			places = append(places, room/int64(onOneNode))
+		}
 	}
 	length = evenShare(places, shards)
 	for i := range rooms {

@@ -37,11 +37,18 @@ func (s *candidate) hasSpareSpace(disk volume.DiskType) bool {
 
 // hasCopyAbove reports whether vol has a copy in sync on a disk of which more than share is in use.
 func (c *candidates) hasCopyAbove(vol *Volume, share float64) bool {
-	return slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool {
+	for _, h := range vol.Entry.InSync {
 		s, r := c.byID[h.Node], vol.reportFrom(h.Node)
-		isItsDirAbove := func(d volume.DiskReport) bool { return d.Dir == r.Dir && usedAbove(d, share) }
-		return s != nil && r != nil && slices.ContainsFunc(s.Disks, isItsDirAbove)
-	})
+		if s == nil || r == nil {
+			continue
+		}
+		for _, d := range s.Disks {
+			if d.Dir == r.Dir && usedAbove(d, share) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // specsWithSpace says for each spec whether it has an open volume with all its copies, on disks that are filled no
@@ -58,11 +65,11 @@ func (c *candidates) specsWithSpace(v View) map[volume.Spec]bool {
 		out[kind.spec] = out[kind.spec] || len(d.open) > 0
 	}
 	for vol := range v.eachVolume {
-		if vol.atRest {
+		if vol.atRest || out[vol.Entry.Spec] {
 			continue
 		}
-		if _, complete := c.writability(vol); complete && !out[vol.Entry.Spec] {
-			out[vol.Entry.Spec] = !c.hasCopyAbove(vol, lowWatermark)
+		if _, complete := c.writability(vol); complete && !c.hasCopyAbove(vol, lowWatermark) {
+			out[vol.Entry.Spec] = true
 		}
 	}
 	return out
