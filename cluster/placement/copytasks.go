@@ -29,8 +29,8 @@ func CopyTasks(v View, settings Settings) (out []CopyTask) {
 	p, explained := newPlanner(v, settings), map[volume.NodeID]bool{}
 	for vol := range v.eachVolume {
 		e := vol.Entry
-		getsNoCopies := e.State == volume.StateNew || e.State == volume.StateExpired || e.Unsure || e.Fork != nil
-		if getsNoCopies || p.needsNothing(vol) || !p.hasLivePrimary(vol) || vol.isConverting() {
+		getsNoCopies := isNewOrExpired(e) || e.Unsure || e.Fork != nil || vol.isConverting()
+		if getsNoCopies || p.needsNothing(vol) || !p.hasLivePrimary(vol) {
 			continue
 		}
 		if c, ok := p.copyTask(vol, explained); ok {
@@ -43,53 +43,64 @@ func CopyTasks(v View, settings Settings) (out []CopyTask) {
 	return out
 }
 
-// copyTask describes the repair or drain of one volume, so that the leader can notice when it stalls. It returns false
-// if the volume has all its copies and none is being drained. c.MayStall is set if a lack of progress is no problem.
-// c.Blocked says why no node can take a copy. Its details are costly, so they are left out if explained is true for
-// c.Drained, which is the drained node, or "" for a repair.
+// copyTask describes the repair or drain of one volume. It returns false if the volume has all its copies and none is
+// being drained. explained has the values of CopyTask.Drained whose blocked tasks need no more details.
 func (p *planner) copyTask(vol *Volume, explained map[volume.NodeID]bool) (c CopyTask, ok bool) {
 	e := vol.Entry
-	c = CopyTask{Volume: e.Volume, Progress: int64(len(e.InSync))} // Progress has no unit; it only has to change
-	var staying []volume.NodeID
+	c = CopyTask{Volume: e.Volume}
+	staying := 0
 	for _, h := range e.InSync {
 		switch {
 		case p.beingDrained(vol, h):
 			c.Drained = h.Node
 		case !vol.isBad(h) && !p.isOverdue(h):
-			staying = append(staying, h.Node)
+			staying++
 		}
 	}
-	if len(staying) >= e.Copies() && c.Drained == "" {
-		return c, false
+	lacksCopies := staying < e.Copies()
+	if !lacksCopies && c.Drained == "" {
+		return CopyTask{}, false
 	}
-	for _, h := range e.Joining {
-		c.Progress += vol.size() - vol.bytesToCatchUp(h)
-		r := vol.exactReport(h)
-		if r != nil {
-			c.Progress += r.Receiving // on a slow link, one file can take minutes
-		}
-		if !p.isAlive(h) && !p.isOverdue(h) { // its node may come back
-			c.MayStall = true
-		}
-		if r != nil && r.CodingErr != "" {
-			c.Why = fmt.Sprintf("node %s cannot build its shards: %s", h.Node, r.CodingErr)
-		}
-	}
+	c.Progress, c.Why = vol.progressOfCopies(), vol.whyShardsAreNotBuilt()
 	if e.Coding != nil { // the progress of shards is not reported, and ConversionPlan counts those that no node can take
 		c.MayStall = c.Why == ""
 		return c, true
 	}
 	detailed := !explained[c.Drained]
 	c.Blocked = p.whyNoDestination(vol, detailed)
-	noCopyHasBegun := !slices.ContainsFunc(e.Joining, p.isAlive) && len(staying) < e.Copies()
-	if noCopyHasBegun { // perhaps because a node is at its limit
-		c.MayStall = c.MayStall || slices.ContainsFunc(p.all, p.isBusy)
-	}
-	if c.Why == "" && !c.MayStall && c.Blocked == "" {
+
+	mayReturn := func(h volume.Holder) bool { return !p.isAlive(h) && !p.isOverdue(h) }
+	noCopyHasBegun := lacksCopies && !slices.ContainsFunc(e.Joining, p.isAlive)
+	waitsForItsTurn := noCopyHasBegun && slices.ContainsFunc(p.all, p.isBusy)
+	c.MayStall = waitsForItsTurn || slices.ContainsFunc(e.Joining, mayReturn)
+
+	if hasExplanation := c.Why != "" || c.MayStall || c.Blocked != ""; !hasExplanation {
 		waits := withoutNothingToDo(p.waitReasons(vol))
 		c.Why = cmp.Or(strings.Join(waits, "; "), "no new copy has begun")
 	}
 	return c, true
+}
+
+// progressOfCopies returns a number that changes whenever a joining copy of vol advances. It has no unit.
+func (vol *Volume) progressOfCopies() int64 {
+	progress := int64(len(vol.Entry.InSync))
+	for _, h := range vol.Entry.Joining {
+		progress += vol.size() - vol.bytesToCatchUp(h)
+		if r := vol.exactReport(h); r != nil {
+			progress += r.Receiving // on a slow link, one file can take minutes
+		}
+	}
+	return progress
+}
+
+// whyShardsAreNotBuilt describes the coding error of the last joining copy that reports one; "" if none does.
+func (vol *Volume) whyShardsAreNotBuilt() (why string) {
+	for _, h := range vol.Entry.Joining {
+		if r := vol.exactReport(h); r != nil && r.CodingErr != "" {
+			why = fmt.Sprintf("node %s cannot build its shards: %s", h.Node, r.CodingErr)
+		}
+	}
+	return why
 }
 
 // PostponedRepairs counts the copies in sync whose repair waits for RepairAfter, because their nodes
@@ -97,7 +108,7 @@ func (p *planner) copyTask(vol *Volume, explained map[volume.NodeID]bool) (c Cop
 func PostponedRepairs(v View, settings Settings) (copies int, soonest time.Duration) {
 	p := newPlanner(v, settings)
 	for vol := range v.eachVolume {
-		if e := vol.Entry; e.State == volume.StateNew || e.State == volume.StateExpired {
+		if isNewOrExpired(vol.Entry) {
 			continue
 		}
 		for _, h := range vol.Entry.InSync {
@@ -127,23 +138,26 @@ func Rescues(v View) map[volume.ID]Rescue {
 	p, out := newPlanner(v, Settings{}), map[volume.ID]Rescue{}
 	for vol := range v.eachVolume {
 		isUsable := func(h volume.Holder) bool { return p.isAlive(h) && !vol.isBad(h) }
-		if slices.ContainsFunc(vol.Entry.InSync, isUsable) {
-			continue
-		}
-		waitsForItsDisk := func(h volume.Holder) bool {
-			r := vol.exactReport(h)
-			return p.isAlive(h) && r != nil && r.State == volume.CopyFailed && !vol.isObsoleteCopy(r)
-		}
-		isAhead := func(c reportedCopy) bool { return c.report.Generation > vol.Entry.Generation }
-		best := p.bestPromotable(vol)
-		out[vol.Entry.Volume] = Rescue{
-			Promote: best,
-			Forget:  best == "" && p.whyNotForgettable(vol) == "",
-			Failed:  slices.ContainsFunc(vol.Entry.InSync, waitsForItsDisk),
-			Recover: !vol.Entry.Unsure && slices.ContainsFunc(p.healthyStrays(vol), isAhead),
+		if !slices.ContainsFunc(vol.Entry.InSync, isUsable) {
+			out[vol.Entry.Volume] = p.rescueOf(vol)
 		}
 	}
 	return out
+}
+
+// rescueOf returns what an operator can do for vol, which has no usable copy in sync.
+func (p *planner) rescueOf(vol *Volume) Rescue {
+	waitsForItsDisk := func(h volume.Holder) bool {
+		return p.isAlive(h) && vol.hasFailed(h) && !vol.isObsoleteCopy(vol.exactReport(h))
+	}
+	isAhead := func(c reportedCopy) bool { return c.report.Generation > vol.Entry.Generation }
+	best := p.bestPromotable(vol)
+	return Rescue{
+		Promote: best,
+		Forget:  best == "" && p.whyNotForgettable(vol) == "",
+		Failed:  slices.ContainsFunc(vol.Entry.InSync, waitsForItsDisk),
+		Recover: !vol.Entry.Unsure && slices.ContainsFunc(p.healthyStrays(vol), isAhead),
+	}
 }
 
 // bestPromotable returns the node with the newest copy of vol that can be promoted; "" for none.
@@ -164,16 +178,18 @@ func (p *planner) bestPromotable(vol *Volume) volume.NodeID {
 	return best.holder.Node
 }
 
-// hasMore reports whether only copy a has files, or it has committed more than the length of b.
+// hasMore reports whether copy a certainly has data that copy b lacks.
 func hasMore(a, b *volume.CopyReport) bool {
-	return a.Files > 0 && b.Files == 0 || a.Generation == b.Generation && a.Committed > b.Size
+	onlyAHasFiles := a.Files > 0 && b.Files == 0
+	committedBeyondB := a.Generation == b.Generation && a.Committed > b.Size
+	return onlyAHasFiles || committedBeyondB
 }
 
 // isNewer reports whether copy a has later writes than b. The epoch decides only if neither has more, because a
 // joining copy has the newest epoch before it has any data.
 func isNewer(a, b *volume.CopyReport) bool {
-	if hasMore(a, b) != hasMore(b, a) {
-		return hasMore(a, b)
+	if aHasMore, bHasMore := hasMore(a, b), hasMore(b, a); aHasMore != bHasMore {
+		return aHasMore
 	}
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Size, b.Size)) > 0
 }

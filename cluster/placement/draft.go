@@ -31,7 +31,8 @@ func (d *draft) hasChanged() bool { return len(d.reasons) > 0 }
 // nextHolders returns the copies of the next entry in a new slice, those in sync first.
 func (d *draft) nextHolders() []volume.Holder { return slices.Concat(d.next.InSync, d.next.Joining) }
 
-// isLeavingNext is isLeaving by the next entry, so it sees the moves that this draft has begun or cancelled.
+// isLeavingNext reports whether h is to leave its place. Unlike isLeaving it asks the next entry, and so sees the moves
+// that this draft has begun or cancelled.
 func (d *draft) isLeavingNext(h volume.Holder) bool {
 	return slices.Contains(d.next.Leaving, h) || d.beingDrained(d.vol, h)
 }
@@ -48,6 +49,11 @@ func (d *draft) isLive(h volume.Holder) bool { return d.isAlive(h) && !d.vol.isB
 // leader takes every node for alive at first, so isLive alone proves little.
 func (d *draft) isKnownLive(h volume.Holder) bool {
 	return d.isLive(h) && (d.byID[h.Node].Ready || d.vol.exactReport(h) != nil)
+}
+
+// hasAllCopiesLive reports whether the next entry has enough copies in sync, and all of them are live.
+func (d *draft) hasAllCopiesLive() bool {
+	return len(d.next.InSync) >= d.next.Copies() && isTrueOfAll(d.next.InSync, d.isLive)
 }
 
 // dropBadCopies removes lost and failed copies from the next entry. A copy in sync is removed only if another copy in
@@ -77,11 +83,11 @@ func (d *draft) dropBadCopies() {
 
 // lastCopyFailed reports whether the primary's copy has failed and no other is in sync.
 func (d *draft) lastCopyFailed() bool {
-	if len(d.next.InSync) != 1 {
+	if len(d.next.InSync) != 1 || !d.vol.isBad(d.next.InSync[0]) {
 		return false
 	}
 	r := d.vol.reportFrom(d.next.Primary)
-	return d.vol.isBad(d.next.InSync[0]) && r != nil && r.State == volume.CopyFailed && !r.Frozen
+	return r != nil && r.State == volume.CopyFailed && !r.Frozen // a frozen copy fails only while its disk is read-only
 }
 
 func (d *draft) primaryIsLive() bool {
@@ -114,26 +120,28 @@ func (d *draft) failOver() {
 // prefers a copy that is not leaving and is reported healthy, then the node with the fewest
 // primaries.
 func (d *draft) choosePrimary(among []volume.Holder, except volume.NodeID) (successor volume.Holder, ok bool) {
-	id := d.next.Volume
+	isRuledOut := func(h volume.Holder) bool { return h.Node == except || !d.isLive(h) }
+	eligible := slices.DeleteFunc(slices.Clone(among), isRuledOut)
+	if len(eligible) == 0 {
+		return volume.Holder{}, false
+	}
+	const healthy, notReportedHealthy, leaving = 0, 1, 2
 	rank := func(h volume.Holder) int {
 		switch {
 		case d.isLeavingNext(h):
-			return 2
+			return leaving
 		case !d.vol.isHealthy(h):
-			return 1
+			return notReportedHealthy
 		}
-		return 0
+		return healthy
 	}
-	better := func(a, b volume.Holder) bool {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(d.byID[a.Node].primaries, d.byID[b.Node].primaries),
-			breakTie(id, a.Node, b.Node)) < 0
-	}
-	for _, h := range among {
-		if h.Node != except && d.isLive(h) && (!ok || better(h, successor)) {
-			successor, ok = h, true
-		}
-	}
-	return successor, ok
+	return slices.MinFunc(eligible, func(a, b volume.Holder) int {
+		return cmp.Or(
+			cmp.Compare(rank(a), rank(b)),
+			cmp.Compare(d.byID[a.Node].primaries, d.byID[b.Node].primaries),
+			breakTie(d.next.Volume, a.Node, b.Node),
+		)
+	}), true
 }
 
 // makePrimary makes h the primary, and updates the nodes' counts of primaries. Copies in sync that are down or
@@ -163,18 +171,17 @@ const drainYieldsAt = 0.1
 // runs while a copy joins, so deleting files would free no space on any disk of the volume. It acts only if the volume
 // has all its copies live and in sync, so that the joining copy merely serves a move.
 func (d *draft) dropMovesToFullDisks() {
-	isAway := func(h volume.Holder) bool { return !d.isLive(h) }
+	mayServeRepair := !d.hasAllCopiesLive() || d.vol.hasBadFiles()
+	if mayServeRepair || isChangingReplication(&d.next) {
+		return
+	}
 	isDrained := func(h volume.Holder) bool { return d.beingDrained(d.vol, h) }
-	replicationChanges := isChangingReplication(&d.next)
-	switch inSync := d.next.InSync; {
-	case replicationChanges, len(inSync) < d.next.Copies(), slices.ContainsFunc(inSync, isAway), d.vol.hasBadFiles():
-		return // the joining copy may be needed for the new replication, or for a repair
-	case slices.ContainsFunc(inSync, isDrained) && d.vol.GarbageShare() < drainYieldsAt:
-		return // it serves a drain, which goes on because a compaction would free little anyway
+	servesDrain := slices.ContainsFunc(d.next.InSync, isDrained)
+	if servesDrain && d.vol.GarbageShare() < drainYieldsAt { // a compaction would free little anyway
+		return
 	}
 	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
-		r := d.vol.exactReport(h)
-		if r == nil || !r.NoRoom || d.mayHaveOnlyBytes(h) { // a copy stays if it may have bytes that no other has
+		if !d.vol.isOnFullDisk(h) || d.mayHaveOnlyBytes(h) { // a copy stays if it may have bytes that no other has
 			return false
 		}
 		d.addReason("the new copy on node %s is given up, because its disk is full", h.Node)
@@ -188,31 +195,33 @@ func (d *draft) cancelOrphanedMoves() {
 	if isChangingReplication(&d.next) { // markMisplacedCopies decides then
 		return
 	}
-	staying := 0
+	missing := d.next.Spec.Placement.Copies()
 	for _, h := range d.nextHolders() {
 		if !d.isOverdue(h) && !d.isLeavingNext(h) {
-			staying++
+			missing--
 		}
 	}
 	cancel := func(h volume.Holder) bool {
-		isNeeded := staying < d.next.Spec.Placement.Copies()
-		if !isNeeded || !slices.Contains(d.next.InSync, h) || d.isOverdue(h) || d.beingDrained(d.vol, h) {
-			return false
-		}
-		if volume.HasNode(d.next.Joining, h.Node) { // its replacement is in another directory, and another copy is gone
+		if missing <= 0 || !d.canCancelMove(h) {
 			return false
 		}
 		d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
-		staying++
+		missing--
 		return true
 	}
 	d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), cancel)
 }
 
+// canCancelMove reports whether the leaving copy h could stay in its place.
+func (d *draft) canCancelMove(h volume.Holder) bool {
+	mustLeave := d.isOverdue(h) || d.beingDrained(d.vol, h)
+	hasReplacementOnItsNode := volume.HasNode(d.next.Joining, h.Node)
+	return slices.Contains(d.next.InSync, h) && !mustLeave && !hasReplacementOnItsNode
+}
+
 // addMissingCopies adds joining copies until the volume has as many as its placement asks for, or no node can take one.
-// Copies that count as lost, are leaving or wait for space need a replacement. If such a copy is only joining itself,
-// it is dropped when a replacement is added. It stays if it may have bytes that no other copy has, or if it may
-// still catch up: building the replacement may reveal a damaged record that only the old copy can repair.
+// Copies that count as lost, are leaving or wait for space do not count, and so get a replacement. For each missing
+// copy it tries a former copy, then a new node, then another directory of a node that is being drained in part.
 func (d *draft) addMissingCopies() {
 	d.cancelOrphanedMoves() // first, because a leaving copy that stays after all needs no replacement
 	holders := d.nextHolders()
@@ -255,6 +264,8 @@ func (d *draft) beginMoveWithinNode(staying []volume.NodeID) (volume.NodeID, boo
 }
 
 // dropOneJoining drops the first of the replaced copies that is joining and of no further use. It returns the others.
+// A copy stays if it may have bytes that no other has. It also stays if it may still catch up: building its
+// replacement may reveal a damaged record that only this copy can repair.
 func (d *draft) dropOneJoining(replaced []volume.Holder) []volume.Holder {
 	canGoAtOnce := func(h volume.Holder) bool {
 		return slices.Contains(d.next.Joining, h) && !d.mayCatchUp(h) && !d.mayHaveOnlyBytes(h)
@@ -279,12 +290,16 @@ func (d *draft) mayCatchUp(h volume.Holder) bool {
 // mayHaveOnlyBytes reports whether copy h must stay in the entry for now: it has committed bytes
 // that the primary lacks (rule R25), or may repair a file while the volume lacks copies.
 func (d *draft) mayHaveOnlyBytes(h volume.Holder) bool {
-	return d.isAlive(h) && (d.vol.contests(h) || d.vol.hasBadFiles() && len(d.next.InSync) < d.next.Copies())
+	if !d.isAlive(h) {
+		return false
+	}
+	mayRepairFiles := d.vol.hasBadFiles() && len(d.next.InSync) < d.next.Copies()
+	return d.vol.contests(h) || mayRepairFiles
 }
 
-// wellPlaced leaves out each node that does not fit the placement with those before it. Two copies share a rack if one
-// has returned after its replacement was put there, or if a host has moved. If both counted, no further node would fit.
-// While the rack of some node is unknown, it leaves out none.
+// wellPlaced returns the nodes without the misplaced ones. A node is misplaced if the volume's placement does not allow
+// it beside the nodes before it, as after a host has moved to another rack. If such a node counted, no further node
+// would fit. While the rack of some node is unknown, all nodes are returned.
 func (d *draft) wellPlaced(nodes []volume.NodeID) (fit []volume.NodeID) {
 	for _, node := range nodes {
 		if s := d.byID[node]; s == nil || s.locationUnknown() {
@@ -341,10 +356,15 @@ func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, 
 
 // hasDirToMoveTo reports whether s has a directory that takes copies, and has no left-over copy of the volume.
 func (d *draft) hasDirToMoveTo(s *candidate) bool {
+	var dirsWithStray []string
+	for _, stray := range d.strays[d.next.Volume] {
+		if stray.Node == s.ID {
+			dirsWithStray = append(dirsWithStray, stray.Report.Dir)
+		}
+	}
 	return slices.ContainsFunc(s.Disks, func(disk volume.DiskReport) bool {
-		isThere := func(o Stray) bool { return o.Node == s.ID && o.Report.Dir == disk.Dir }
 		takesCopy := s.dirTakesCopies(disk) && disk.Disk == d.diskTypeOf(s, &d.next)
-		return takesCopy && !slices.ContainsFunc(d.strays[d.next.Volume], isThere)
+		return takesCopy && !slices.Contains(dirsWithStray, disk.Dir)
 	})
 }
 
@@ -355,30 +375,46 @@ func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Hold
 	if len(staying) < d.next.Spec.Placement.Copies() {
 		staying = d.wellPlaced(staying)
 	}
-	holdsNone := func(s *candidate) bool {
-		return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !volume.HasNode(holders, s.ID)
+	usable := func(s *candidate) bool {
+		return !d.isBusy(s) && d.mayBecomeHolder(s, holders) && d.fitsRebuild(s, d.vol.size())
 	}
-	usable := func(s *candidate) bool { return !d.isBusy(s) && holdsNone(s) && d.fitsRebuild(s, d.vol.size()) }
 	for _, node := range d.lostOn {
 		s := d.byID[node]
-		if s != nil && s.hasFreeSlot(d.diskTypeOf(s, &d.next)) && usable(s) && d.fitsBeside(staying, node) {
+		hasSlot := s != nil && s.hasFreeSlot(d.diskTypeOf(s, &d.next))
+		if hasSlot && usable(s) && d.fitsBeside(staying, node) {
 			return node, true
 		}
 	}
-	hasBusySource := false
-	for _, source := range d.next.Sources {
-		switch s := d.byID[source.Node]; {
-		case s == nil || !s.acceptsCopies() || !holdsNone(s) || !d.fitsBeside(staying, s.ID):
-		case d.isBusy(s):
-			hasBusySource = true
-		default:
+	sources := d.sourceNodesForCopy(staying, holders)
+	for _, s := range sources {
+		if !d.isBusy(s) {
 			return s.ID, true
 		}
 	}
-	if hasBusySource { // wait for that node, because a copy on any other would leave its old files in place
+	if len(sources) > 0 { // wait for one of them, because a copy on any other node would leave its old files in place
 		return "", false
 	}
 	return d.chooseExtraNode(d.next.Volume, d.next.Spec, staying, usable)
+}
+
+// mayBecomeHolder reports whether s is none of the holders, and neither its build nor foreign files rule out a copy.
+func (d *draft) mayBecomeHolder(s *candidate, holders []volume.Holder) bool {
+	return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !volume.HasNode(holders, s.ID)
+}
+
+// sourceNodesForCopy lists the nodes whose files the volume was adopted from, and that may get a copy in addition to
+// those on the nodes in staying.
+func (d *draft) sourceNodesForCopy(staying []volume.NodeID, holders []volume.Holder) (nodes []*candidate) {
+	for _, source := range d.next.Sources {
+		s := d.byID[source.Node]
+		if s == nil || !s.acceptsCopies() {
+			continue
+		}
+		if d.mayBecomeHolder(s, holders) && d.fitsBeside(staying, s.ID) {
+			nodes = append(nodes, s)
+		}
+	}
+	return nodes
 }
 
 // fitsBeside reports whether the volume's placement allows a copy on node in addition to those on others.

@@ -3,7 +3,6 @@ package placement
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"math/bits"
 	"slices"
 	"strings"
@@ -147,12 +146,16 @@ func (p *planner) waitReasons(vol *Volume) (out []string) {
 	return out
 }
 
-// overridingWaits lists the waits of vol beside which no others matter.
+// overridingWaits lists what keeps all other plans for vol from mattering: reports that are missing, a recovery of the
+// masters, a fork or an adoption.
 func (p *planner) overridingWaits(vol *Volume) (out []string) {
 	e := vol.Entry
 	for _, s := range p.all {
+		if !s.IsUnheard() {
+			continue
+		}
 		_, _, isHolder := e.Holder(s.ID)
-		if s.IsUnheard() && (isHolder || e.Unsure || !p.hasLivePrimary(vol)) {
+		if itsReportMatters := isHolder || e.Unsure || !p.hasLivePrimary(vol); itsReportMatters {
 			out = append(out, fmt.Sprintf(
 				"node %s is up but has not reported its volumes yet, so the state of this one is not known", s.ID))
 		}
@@ -193,52 +196,68 @@ func (p *planner) contentWaitReasons(vol *Volume) (out []string) {
 // copyWaitReasons lists what the copies of a plain volume with a live primary wait for: a change of the
 // replication, a hand-over, a node that is down, catching up, or a node for a missing copy.
 func (p *planner) copyWaitReasons(vol *Volume) (out []string) {
-	addf := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	e := vol.Entry
 	d := &draft{planner: p, vol: vol, next: *e}
 	if isChangingReplication(e) {
-		addf("%s", d.describeReplicationChange())
+		out = append(out, d.describeReplicationChange())
 	}
-	holders := slices.Concat(e.InSync, e.Joining)
-	var staying []volume.NodeID
-	for _, h := range holders {
-		switch {
-		case p.isOverdue(h), p.waitsForSpace(vol, h):
-		case p.isLeaving(vol, h):
-			if h.Node == e.Primary {
-				addf("%s; that copy is the primary, and hands over once enough other copies are in sync", d.whyReplaced(h))
-			}
-		default:
-			staying = append(staying, h.Node)
+	for _, h := range d.nextHolders() {
+		isHeldUp := p.isOverdue(h) || p.waitsForSpace(vol, h)
+		if handsOver := h.Node == e.Primary && p.isLeaving(vol, h) && !isHeldUp; handsOver {
+			out = append(out,
+				d.whyReplaced(h)+"; that copy is the primary, and hands over once enough other copies are in sync")
 		}
 		if why := p.whyCopyLags(vol, h); why != "" {
 			out = append(out, why)
 		}
 	}
-	if p.joinsAwaitCompaction(vol) {
-		addf("a deleted file has a damaged record; no copy can join until a compaction has removed it; " +
-			"if automatic compaction is off, use /vol/vacuum")
-	} else if e.State != volume.StateExpired && len(staying) < e.Spec.Placement.Copies() {
-		if _, ok := d.chooseNodeForCopy(staying, holders); ok {
-			addf("a new copy joins when others are done: a node builds at most %s at a time",
-				volume.Count(p.settings.RepairCopies, "copy"))
-		} else {
-			addf("no other node can take a copy: %s", d.whyNoNodeFits(staying, holders))
-		}
+	if why := d.whyNoCopyJoins(); why != "" {
+		out = append(out, why)
 	}
 	return out
 }
 
-// whyCopyLags says that the node of h is waited for, or how far h has caught up; "" if it is neither.
+// whyNoCopyJoins says what a new copy of a plain volume waits for; "" if the volume needs none.
+func (d *draft) whyNoCopyJoins() string {
+	if d.joinsAwaitCompaction(d.vol) {
+		return "a deleted file has a damaged record; no copy can join until a compaction has removed it; " +
+			"if automatic compaction is off, use /vol/vacuum"
+	}
+	holders, staying := d.nextHolders(), d.stayingNodes()
+	if d.next.State == volume.StateExpired || len(staying) >= d.next.Spec.Placement.Copies() {
+		return ""
+	}
+	if _, ok := d.chooseNodeForCopy(staying, holders); ok {
+		return fmt.Sprintf("a new copy joins when others are done: a node builds at most %s at a time",
+			volume.Count(d.settings.RepairCopies, "copy"))
+	}
+	return "no other node can take a copy: " + d.whyNoNodeFits(staying, holders)
+}
+
+// stayingNodes lists the nodes of the copies that need no replacement.
+func (d *draft) stayingNodes() (nodes []volume.NodeID) {
+	for _, h := range d.nextHolders() {
+		if !d.needsReplacement(h) {
+			nodes = append(nodes, h.Node)
+		}
+	}
+	return nodes
+}
+
+// whyCopyLags says why copy h is behind: its node is down and waited for, or it is still joining. Otherwise it returns
+// "".
 func (p *planner) whyCopyLags(vol *Volume, h volume.Holder) string {
-	inSync, _ := vol.Entry.Names(h)
-	switch r := vol.reportFrom(h.Node); {
-	case !p.isAlive(h) && !p.isOverdue(h) && !p.isLeaving(vol, h):
+	if !p.isAlive(h) {
+		if isReplaced := p.isOverdue(h) || p.isLeaving(vol, h); isReplaced {
+			return ""
+		}
 		return fmt.Sprintf("node %s has been down for %v; after %v its copy is rebuilt elsewhere",
 			h.Node, p.awayFor(h).Round(time.Second), p.settings.RepairAfter)
-	case inSync || !p.isAlive(h):
+	}
+	if slices.Contains(vol.Entry.InSync, h) {
 		return ""
-	case r != nil && r.Copy == h.Copy:
+	}
+	if r := vol.reportFrom(h.Node); r != nil && r.Copy == h.Copy {
 		return fmt.Sprintf("the copy on node %s is catching up: %d of %d bytes", h.Node, r.Size, vol.size())
 	}
 	return fmt.Sprintf("node %s has not created its copy yet", h.Node)
@@ -308,7 +327,7 @@ func OutstandingRepairs(v View, settings Settings) (w cluster.ViewWork) {
 	p := newPlanner(v, settings)
 	for vol := range v.eachVolume {
 		e := vol.Entry
-		if e.State == volume.StateNew || e.State == volume.StateExpired || p.needsNothing(vol) {
+		if isNewOrExpired(e) || p.needsNothing(vol) {
 			continue
 		}
 		toRebuild := p.copiesToRebuild
@@ -379,19 +398,19 @@ func (vol *Volume) bytesToCatchUp(h volume.Holder) int64 {
 	return vol.size()
 }
 
-// bytesToArrive returns what the copy h has yet to write, if it is joining or has shards.
+// bytesToArrive returns how many bytes copy h has yet to write: the rest of the log, or the shards that it lacks.
 func (vol *Volume) bytesToArrive(h volume.Holder) int64 {
-	c, r := vol.Entry.Coding, vol.exactReport(h)
-	if c == nil {
+	if vol.Entry.Coding == nil {
 		return vol.bytesToCatchUp(h)
 	}
-	part, arrived := c.Shards(h.Copy), int64(0)
-	if r != nil {
-		part, arrived = part&^r.Shards.Here, r.Receiving
-	} else if !slices.Contains(vol.Entry.Joining, h) { // it has them, and has not said so yet
-		return 0
+	part := vol.Entry.Coding.Shards(h.Copy)
+	switch r := vol.exactReport(h); {
+	case r != nil:
+		return max(vol.bytesOfShards(part&^r.Shards.Here)-r.Receiving, 0)
+	case slices.Contains(vol.Entry.Joining, h): // it has not begun
+		return vol.bytesOfShards(part)
 	}
-	return max(vol.shardLength()*int64(bits.OnesCount32(part))-arrived, 0)
+	return 0 // a copy in sync has its shards, even if it has not said so yet
 }
 
 // DrainProgress returns the progress of the drains.
@@ -457,12 +476,13 @@ func (vol *Volume) holderAt(at Location) (h volume.Holder, ok bool) {
 	return h, r.Copy == h.Copy && r.Dir == at.Dir
 }
 
-// drainStateKnown reports whether it is known what is left in the place that w drains, because the
-// node has reported to this leader. If w drains a whole node that is down, nothing there is
-// waited for.
+// drainStateKnown reports whether the leader need not wait for a report before it calls the drain w done.
 func (p *planner) drainStateKnown(w catalog.Drain) bool {
-	n := p.byID[w.Node]
-	return n != nil && n.Reported || w.Dir == "" && (n == nil || !n.Alive)
+	if n := p.byID[w.Node]; n != nil && n.Reported {
+		return true
+	}
+	drainsWholeNode := w.Dir == ""
+	return drainsWholeNode && !p.isNodeAlive(w.Node) // nothing on a drained node that is down is waited for
 }
 
 // whyNoDestination says why no node can take a copy that vol needs. It returns "" if the volume needs none, or
@@ -470,24 +490,17 @@ func (p *planner) drainStateKnown(w catalog.Drain) bool {
 // for thousands of volumes.
 func (p *planner) whyNoDestination(vol *Volume, detailed bool) string {
 	e := vol.Entry
-	holders := slices.Concat(e.InSync, e.Joining)
-	var staying []volume.NodeID
-	for _, h := range holders {
-		if !p.isOverdue(h) && !p.isLeaving(vol, h) && !p.waitsForSpace(vol, h) {
-			staying = append(staying, h.Node)
-		}
-	}
-	switch {
-	case e.Coding != nil:
+	if e.Coding != nil {
 		return p.whyShardsStuck(vol)
+	}
+	d := &draft{planner: p.withoutCopyLimit(), vol: vol, next: *e}
+	holders, staying := d.nextHolders(), d.stayingNodes()
+	switch {
 	case e.State == volume.StateNew || len(staying) >= e.Spec.Placement.Copies():
 		return ""
 	case !p.hasLivePrimary(vol):
 		return "no copy in sync can be reached"
 	}
-	unlimited := *p
-	unlimited.settings.RepairCopies = math.MaxInt // a busy node will be free later
-	d := &draft{planner: &unlimited, vol: vol, next: *e}
 	if _, ok := d.chooseNodeForCopy(staying, holders); ok {
 		return ""
 	}

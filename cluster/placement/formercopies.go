@@ -16,20 +16,23 @@ func (p *planner) formerCopies(vol *Volume) (out []reportedCopy) {
 	for _, s := range p.strays[e.Volume] {
 		h := volume.Holder{Node: s.Node, Copy: s.Report.Copy}
 		mayStay := p.isAlive(h) && p.byID[h.Node].mayKeepCopyIn(s.Report.Dir)
-		if mayStay && s.isSound() && isEarlierStateOf(e, s.Report) && !namesCopy(e, h.Copy) {
+		canFollow := s.isSound() && isEarlierStateOf(e, s.Report)
+		if mayStay && canFollow && !namesCopy(e, h.Copy) {
 			out = append(out, reportedCopy{h, s.Report})
 		}
 	}
 	return out
 }
 
+// isSound reports whether s is a healthy copy of ours that is not known to be incomplete or to differ from its volume.
 func (s Stray) isSound() bool {
 	return s.Report.State == volume.CopyHealthy && !s.Report.IsForeign() && !s.Partial && !s.Unfit
 }
 
 // isEarlierStateOf reports whether the copy r has a beginning of the log of e.
 func isEarlierStateOf(e *volume.Entry, r *volume.CopyReport) bool {
-	return e.Spec.MayBeSameVolume(r.Spec) && r.Generation == e.Generation && r.Epoch <= e.Epoch && hasPrefix(r)
+	isOfSameLog := e.Spec.MayBeSameVolume(r.Spec) && r.Generation == e.Generation
+	return isOfSameLog && r.Epoch <= e.Epoch && hasPrefix(r)
 }
 
 // namesCopy reports whether e names the copy on any node. Its disk may have moved to another.
@@ -44,11 +47,10 @@ func (s *candidate) mayKeepCopyIn(dir string) bool {
 }
 
 // rejoinFormerCopy lets a former copy join in addition to those on the nodes in staying, and returns its node. It
-// serves only a repair: for a move, dropMovesToFullDisks might give it up again. A copy that an operator has overruled
-// stays out.
+// returns false if no such copy fits, or an operator has overruled it. It also does if the volume needs no repair:
+// dropMovesToFullDisks might give up a copy that only serves a move.
 func (d *draft) rejoinFormerCopy(staying []volume.NodeID) (volume.NodeID, bool) {
-	isAway := func(h volume.Holder) bool { return !d.isLive(h) }
-	if len(d.next.InSync) >= d.next.Copies() && !slices.ContainsFunc(d.next.InSync, isAway) {
+	if d.hasAllCopiesLive() {
 		return "", false
 	}
 	for _, c := range d.formerCopies(d.vol) {

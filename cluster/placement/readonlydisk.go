@@ -13,26 +13,25 @@ func (vol *Volume) isFrozen(h volume.Holder) bool {
 	return r != nil && r.Frozen
 }
 
-// moveFrozenCopy rescues a volume that has no copy that can lead, but a frozen copy in sync, one on a read-only disk.
-// It adds a joining copy in another directory of that node, unless there is one, and the node fills it from the old
-// files. The frozen copy is marked as leaving, and becomes the primary, because only a primary may ask for a copy to be
-// added (rule R9). It does nothing if the primary is moving so already, or no such node can take a copy now.
+// moveFrozenCopy rescues a volume that has no copy that can lead, but a copy in sync on a read-only disk. Its node
+// fills a joining copy in another directory from the old files. The frozen copy is marked as leaving. It also becomes
+// the primary, because only a primary may ask for a copy to be added (rule R9).
 func (d *draft) moveFrozenCopy() {
 	e := &d.next
 	isUpAndFrozen := func(h volume.Holder) bool { return d.isAlive(h) && d.vol.isFrozen(h) }
-	if _, moves := e.Successor(e.Primary); moves { // a copy is joining in another directory of that node
-		if h, _, _ := e.Holder(e.Primary); isUpAndFrozen(h) {
-			return
-		}
+	primary, _, _ := e.Holder(e.Primary)
+	if isUpAndFrozen(primary) && d.movesWithin(e.Primary) { // the rescue is under way
+		return
 	}
 	for _, h := range e.InSync {
 		if !isUpAndFrozen(h) {
 			continue
 		}
-		if _, moves := e.Successor(h.Node); !moves {
+		if !d.movesWithin(h.Node) {
 			s := d.byID[h.Node]
 			disk := d.diskTypeOf(s, e)
-			if !s.hasFreeSlot(disk) || !s.hasFreeBytes(disk, d.vol.exactReport(h).Size) || d.isBusy(s) {
+			hasRoom := s.hasFreeSlot(disk) && s.hasFreeBytes(disk, d.vol.exactReport(h).Size)
+			if !hasRoom || d.isBusy(s) {
 				continue
 			}
 			s.freeSlots[disk]--
@@ -46,4 +45,10 @@ func (d *draft) moveFrozenCopy() {
 		d.addReason("no copy can lead, so the one on node %s moves off its read-only disk", h.Node)
 		return
 	}
+}
+
+// movesWithin reports whether a copy is joining beside the one that node has in sync.
+func (d *draft) movesWithin(node volume.NodeID) bool {
+	_, hasSuccessor := d.next.Successor(node)
+	return hasSuccessor
 }

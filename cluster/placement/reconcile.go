@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -168,6 +169,13 @@ func (c *candidates) isAlive(h volume.Holder) bool { return c.isNodeAlive(h.Node
 // isBusy reports whether s builds as many copies at a time as it may.
 func (p *planner) isBusy(s *candidate) bool { return s.joining >= p.settings.RepairCopies }
 
+// withoutCopyLimit returns a planner to which no node is busy. It finds out what is possible once other copies are done.
+func (p *planner) withoutCopyLimit() *planner {
+	unlimited := *p
+	unlimited.settings.RepairCopies = math.MaxInt
+	return &unlimited
+}
+
 func (p *planner) awayFor(h volume.Holder) time.Duration {
 	if s := p.byID[h.Node]; s != nil {
 		return s.AwayFor
@@ -186,8 +194,9 @@ func (p *planner) beingDrained(vol *Volume, h volume.Holder) bool {
 	if s == nil || !s.hasDrain() {
 		return false
 	}
-	r := vol.reportFor(h)
-	return s.Drain.Node || r != nil && r.Copy == h.Copy && s.Drain.Has(r.Dir)
+	r := vol.exactReport(h)
+	isInDrainedDir := r != nil && s.Drain.Has(r.Dir)
+	return s.Drain.Node || isInDrainedDir
 }
 
 // isOverdue reports whether h has been down for so long that it counts as lost.
@@ -221,18 +230,15 @@ const spacePatience = time.Minute
 
 // waitsForSpace reports whether h is a joining copy that has not caught up, and whose disk stays full.
 func (p *planner) waitsForSpace(vol *Volume, h volume.Holder) bool {
-	r := vol.exactReport(h)
-	isOnFullDisk := r != nil && r.NoRoom && p.isAlive(h) && p.byID[h.Node].FullFor >= spacePatience
-	return isOnFullDisk && slices.Contains(vol.Entry.Joining, h) && vol.bytesToCatchUp(h) > 0
+	diskStaysFull := vol.isOnFullDisk(h) && p.isAlive(h) && p.byID[h.Node].FullFor >= spacePatience
+	return diskStaysFull && slices.Contains(vol.Entry.Joining, h) && vol.bytesToCatchUp(h) > 0
 }
 
 // deletionStep returns a step without a Change, which stands for the deletion of the volume.
 func deletionStep(id volume.ID, why string) Step { return Step{Volume: id, Reason: why} }
 
-// reconcile returns the next change of one volume, and false if it needs none. Unsure, new and
-// forked volumes, and those in shards, have their own functions. For all others it drops bad
-// copies, replaces a primary that is down, adds and removes copies, and updates the state for
-// space and time to live.
+// reconcile returns the next change of one volume, and false if it needs none. Each kind of volume has its own
+// function for that.
 func (p *planner) reconcile(vol *Volume) (Step, bool) {
 	switch {
 	case vol.Entry.Unsure:
@@ -250,6 +256,13 @@ func (p *planner) reconcile(vol *Volume) (Step, bool) {
 	case vol.IsFilled(): // from a backup
 		return p.finishRestore(vol)
 	}
+	return p.reconcilePlain(vol)
+}
+
+// reconcilePlain returns the next change of an ordinary volume in whole copies. Former copies that it needs come back
+// first. Otherwise it drops bad copies, replaces a primary that is down, adds and removes copies, and updates the state
+// for space and time to live.
+func (p *planner) reconcilePlain(vol *Volume) (Step, bool) {
 	if s, ok := p.rejoinContestingCopy(vol); ok {
 		return s, true
 	}
@@ -297,9 +310,7 @@ func (d *draft) adjustCopies() {
 }
 
 // allInSyncBad reports whether no copy in sync can be written, as their nodes say.
-func (vol *Volume) allInSyncBad() bool {
-	return !slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return !vol.isBad(h) })
-}
+func (vol *Volume) allInSyncBad() bool { return isTrueOfAll(vol.Entry.InSync, vol.isBad) }
 
 // needsNothing reports whether a volume has exactly its copies, all in sync and well, and needs
 // no change of its state. It is a quick check, and true of nearly all volumes nearly always.
@@ -320,13 +331,21 @@ func (p *planner) needsNothing(vol *Volume) bool {
 			return false
 		}
 	}
-	space := p.spaceForNewFiles(vol)
-	closes := e.State == volume.StateOpen && (p.reachedSizeLimit(vol) || space == spaceLacking)
-	hasRoomAgain := e.State == volume.StateNoRoom && space == spaceAvailable
-	opens := hasRoomAgain || p.shouldReopen(vol)
-	state, remove, _ := vol.ttlTransition()
-	ages := state != e.State || remove
-	return !closes && !opens && !ages
+	return !p.needsOtherState(vol)
+}
+
+// needsOtherState reports whether a plain volume has to be closed, opened or deleted, for its space or time to live.
+func (p *planner) needsOtherState(vol *Volume) bool {
+	if state, remove, _ := vol.ttlTransition(); state != vol.Entry.State || remove {
+		return true
+	}
+	switch vol.Entry.State {
+	case volume.StateOpen:
+		return p.reachedSizeLimit(vol) || p.spaceForNewFiles(vol) == spaceLacking
+	case volume.StateNoRoom:
+		return p.spaceForNewFiles(vol) == spaceAvailable
+	}
+	return p.shouldReopen(vol)
 }
 
 // diskSpace says whether the disks of a volume can take new files.
@@ -386,14 +405,17 @@ func (p *planner) whyCreationFailed(vol *Volume, h volume.Holder) string {
 	if vol.Entry.Restoring != nil {
 		timeout *= restoreCreationFactor
 	}
+	isUpButNotReady := p.isAlive(h) && !p.byID[h.Node].Ready
 	switch {
 	case vol.isBad(h):
 		return fmt.Sprintf("node %s could not create its copy: %s", h.Node, vol.describeBad(h))
 	case !p.isAlive(h) && p.awayFor(h) > p.settings.NewTimeout:
 		return fmt.Sprintf("node %s went down before the volume was opened", h.Node)
-	case vol.InStateFor > timeout && !vol.isHealthy(h) && p.isAlive(h) && !p.byID[h.Node].Ready:
+	case vol.isHealthy(h):
+		return ""
+	case isUpButNotReady && vol.InStateFor > timeout:
 		return fmt.Sprintf("node %s is not ready, and has not created its copy", h.Node)
-	case vol.InStateFor > 5*timeout && !vol.isHealthy(h):
+	case vol.InStateFor > 5*timeout:
 		return fmt.Sprintf("node %s has not created its copy within %v", h.Node, 5*timeout)
 	}
 	return ""

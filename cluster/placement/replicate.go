@@ -16,7 +16,10 @@ import (
 // down count, and free space is not checked.
 func CheckReplication(v View, spec volume.Spec) error {
 	c := newCandidates(v)
-	eligible := func(s *candidate) bool { return s.isStaying() && (len(s.Disks) == 0 || s.hasDirOfType(spec.Disk)) }
+	eligible := func(s *candidate) bool {
+		mayHaveDiskType := len(s.Disks) == 0 || s.hasDirOfType(spec.Disk)
+		return s.isStaying() && mayHaveDiskType
+	}
 	// A node whose rack or disks are not known yet may be the one that fits.
 	if c.hasUnknownLocation() || c.findFullLayout(GrowRequest{Spec: spec}, eligible) != nil {
 		return nil
@@ -76,7 +79,8 @@ func ReplicationStatus(v View, settings Settings, r cluster.Replication) cluster
 // isSpreadingShards reports whether vol has new holders for its shards, after a change of its replication.
 func (vol *Volume) isSpreadingShards() bool {
 	e := vol.Entry
-	return e.Super != nil && e.Coding != nil && !vol.isConverting() && len(e.Joining) > 0
+	replicationWasChanged := e.Super != nil
+	return replicationWasChanged && isInShards(e) && len(e.Joining) > 0
 }
 
 // isChangingReplication reports whether the copies of e have yet to follow a change of its replication.
@@ -171,7 +175,8 @@ func (d *draft) subsetAround(anchor volume.NodeID, copies []volume.Holder) (fit 
 	return fit
 }
 
-// canCompleteAround reports whether the copies in kept, and nodes that hold none yet, make up such a layout.
+// canCompleteAround reports whether the volume can get a full layout with the most copies in the rack of anchor. The
+// layout may use the copies in kept, and the nodes that hold none yet.
 func (d *draft) canCompleteAround(anchor volume.NodeID, kept []volume.Holder) bool {
 	return d.hasLayoutAround(d.next.Spec.Placement, anchor, func(s *candidate) bool {
 		if _, _, holds := d.vol.Entry.Holder(s.ID); holds {
@@ -195,11 +200,13 @@ func AllowsReplication(v View, p volume.Placement) bool {
 	tried := map[volume.DiskType]bool{}
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
-			spec := volume.Spec{Placement: p, Disk: d.Disk}
-			if !tried[d.Disk] && CheckReplication(View{Nodes: v.Nodes}, spec) == nil {
-				return true
+			if tried[d.Disk] {
+				continue
 			}
 			tried[d.Disk] = true
+			if CheckReplication(View{Nodes: v.Nodes}, volume.Spec{Placement: p, Disk: d.Disk}) == nil {
+				return true
+			}
 		}
 	}
 	return false

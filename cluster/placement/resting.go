@@ -131,10 +131,9 @@ func (d *restingDemand) count(vol *Volume, n int) {
 	switch {
 	case e.State == volume.StateNoRoom:
 		d.withoutRoom += n
-	case e.State != volume.StateOpen:
-	case n > 0:
+	case e.State == volume.StateOpen && n > 0:
 		d.open[e.Volume] = e
-	default:
+	case e.State == volume.StateOpen:
 		delete(d.open, e.Volume)
 	}
 }
@@ -144,8 +143,7 @@ func (d *restingDemand) count(vol *Volume, n int) {
 // of its nodes changes, or one of its deadlines passes.
 func (p *planner) isAtRest(vol *Volume) bool {
 	e := vol.Entry
-	inTransition := e.State == volume.StateNew || e.State == volume.StateExpired ||
-		e.Fork != nil || e.Restoring != nil || len(e.Leaving) > 0
+	inTransition := isNewOrExpired(e) || e.Fork != nil || e.Restoring != nil || len(e.Leaving) > 0
 	if inTransition || len(vol.Unfit) > 0 || !p.needsNothing(vol) {
 		return false
 	}
@@ -160,8 +158,9 @@ func (p *planner) isAtRest(vol *Volume) bool {
 	if e.Coding != nil {
 		return hasEachShardOnce(e)
 	}
-	// on a nearly full disk, other volumes decide whether it stays open
-	return e.State != volume.StateOpen || !p.hasCopyAbove(vol, lowWatermark)
+	// On a nearly full disk, other volumes decide whether it stays open.
+	mayBeClosed := e.State == volume.StateOpen && p.hasCopyAbove(vol, lowWatermark)
+	return !mayBeClosed
 }
 
 // isAhead reports whether c knows a decision on vol that its entry lacks.

@@ -2,7 +2,6 @@ package placement
 
 import (
 	"fmt"
-	"math"
 	"math/bits"
 	"slices"
 	"time"
@@ -88,22 +87,25 @@ func (vol *Volume) shardLength() (length int64) {
 	return length
 }
 
+// bytesOfShards returns the size of the shards in a bit mask.
+func (vol *Volume) bytesOfShards(shards uint32) int64 {
+	return vol.shardLength() * int64(bits.OnesCount32(shards))
+}
+
 // expectedBytes returns how much copy h stores: the whole volume, or its shards and the tail.
 func (vol *Volume) expectedBytes(h volume.Holder) int64 {
 	c := vol.Entry.Coding
 	if c == nil || c.Stage == volume.CodingBegun {
 		return vol.size()
 	}
-	inShards := vol.shardLength() * int64(bits.OnesCount32(c.Shards(h.Copy)))
+	inShards := vol.bytesOfShards(c.Shards(h.Copy))
 	tail := max(vol.size()-c.End, 0)
 	return inShards + tail
 }
 
 // whyShardsStuck says why shards that need another holder cannot get one; "" if they can.
 func (p *planner) whyShardsStuck(vol *Volume) string {
-	unlimited := *p
-	unlimited.settings.RepairCopies = math.MaxInt // a busy node will be free later
-	d := unlimited.draftOf(vol)
+	d := p.withoutCopyLimit().draftOf(vol)
 	unassigned := d.next.Coding.All() &^ d.retainedShards()
 	for _, h := range d.nextHolders() {
 		if d.partNeedsReplacement(h) && !d.survivesWithout(h) { // staying copies may have its shards, but on too few nodes

@@ -34,7 +34,7 @@ func (vol *Volume) ttlTransition() (next volume.State, remove bool, why string) 
 	}
 	grace := min(max(ttl/10, minExpiryGrace), maxExpiryGrace)
 	switch {
-	case (e.State == volume.StateOpen || e.State == volume.StateNoRoom) && vol.SinceLastWrite >= ttl:
+	case takesNewFiles(e) && vol.SinceLastWrite >= ttl:
 		return volume.StateFull, false, "everything in it has expired"
 	case e.State == volume.StateOpen && vol.SinceCreated >= max(ttl, minOpenTime):
 		return volume.StateFull, false, "it has been open for as long as its time to live"
@@ -69,7 +69,8 @@ func (vol *Volume) primaryStoppedWrites() bool {
 // epoch, so a primary that reports this epoch knows that it accepts no writes.
 func (d *draft) applyTTL() {
 	state, _, why := d.vol.ttlTransition()
-	if state == d.next.State || d.next.State != d.vol.Entry.State {
+	hasChangedState := d.next.State != d.vol.Entry.State // then the time to live has its turn in the next round
+	if hasChangedState || state == d.next.State {
 		return
 	}
 	d.next.State = state
