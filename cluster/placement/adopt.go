@@ -79,7 +79,7 @@ func failedAdoptions(v View, usable func(*volume.CopyReport) bool) (out []Stray)
 			continue
 		}
 		for _, c := range vol.Copies {
-			if hasCopyID := !c.Report.IsForeign(); hasCopyID && usable(c.Report) {
+			if looksLikeOurs := !c.Report.IsForeign(); looksLikeOurs && usable(c.Report) {
 				out = append(out, Stray{Node: c.Node, Report: c.Report})
 			}
 		}

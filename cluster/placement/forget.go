@@ -29,14 +29,13 @@ func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 	return out, nil
 }
 
-// whyNotForgettable says why vol may not be forgotten; "" if no node that is there has a usable copy.
+// whyNotForgettable says why vol may not be forgotten; "" if no node that is up has a usable copy.
 func (p *planner) whyNotForgettable(vol *Volume) string {
 	e := vol.Entry
 	if e.Restoring != nil && !e.Unsure { // it has nothing that its backup lacks
 		return ""
 	}
-	isNew := e.State == volume.StateNew && !e.Unsure // after a recovery of the masters the state may be outdated
-	if isNew && !e.Adopted() {
+	if isCertainlyNew(e) && !e.Adopted() {
 		return "it is new and has no files; the masters open or delete it automatically"
 	}
 	for _, s := range p.all {
@@ -44,28 +43,37 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 			return fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it", s.ID)
 		}
 	}
-	strays := slices.Clone(p.strays[e.Volume])
+	copies := slices.Clone(p.strays[e.Volume]) // all that nodes report, whether the entry names them or not
 	for _, c := range vol.Copies {
-		strays = append(strays, Stray{Node: c.Node, Report: c.Report})
+		copies = append(copies, Stray{Node: c.Node, Report: c.Report})
 	}
-	for _, s := range strays {
+	for _, s := range copies {
 		if s.Report.Generation > e.Generation && p.isNodeAlive(s.Node) {
 			return fmt.Sprintf(
 				"node %s has a copy that is newer than the masters' decisions; weedd recover makes it usable", s.Node)
 		}
 	}
-	if p.tooFewShards(vol, strays) {
+	if p.tooFewShards(vol, copies) {
 		return ""
 	}
-	for _, h := range e.InSync {
+	return p.describeUsableCopy(vol, copies)
+}
+
+// isCertainlyNew reports whether e is in StateNew. After a recovery of the masters that state may be outdated.
+func isCertainlyNew(e *volume.Entry) bool { return e.State == volume.StateNew && !e.Unsure }
+
+// describeUsableCopy tells an operator who wants to forget vol about a copy with which it might continue; "" if there
+// is none. copies are all that nodes report.
+func (p *planner) describeUsableCopy(vol *Volume, copies []Stray) string {
+	for _, h := range vol.Entry.InSync {
 		if p.isAlive(h) && !vol.isBad(h) && !p.isMissingAfterRecovery(vol, h) {
 			return fmt.Sprintf(
 				"node %s is up, and its copy in sync is %s; to abandon that copy too, stop weedd on that node first",
 				h.Node, p.describeCopy(vol, h))
 		}
 	}
-	for _, s := range strays {
-		if p.mayBePromoted(s, e, isNew) {
+	for _, s := range copies {
+		if p.mayBePromoted(s, vol.Entry) {
 			return fmt.Sprintf("node %s is up and has a copy, which is %s: weedd promote may be able to use it; "+
 				"to abandon that copy too, stop weedd on that node first", s.Node, s.Report.State)
 		}
@@ -75,14 +83,18 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 
 // mayBePromoted reports whether the volume e might continue with the copy s. SeaweedFS's files count only if the
 // volume is being adopted from them.
-func (p *planner) mayBePromoted(s Stray, e *volume.Entry, isBeingAdopted bool) bool {
+func (p *planner) mayBePromoted(s Stray, e *volume.Entry) bool {
 	r := s.Report
-	if e.Coding != nil && isStillEmpty(r) { // it waits for shards
+	isBeingAdopted := isCertainlyNew(e) && e.Adopted()
+	switch {
+	case r.State != volume.CopyHealthy, !p.isNodeAlive(s.Node):
+		return false
+	case e.Coding != nil && isStillEmpty(r): // it waits for shards
+		return false
+	case r.Generation < e.Generation: // it has missed a compaction, and will be set aside (rule R13)
 		return false
 	}
-	usable := r.State == volume.CopyHealthy && (!r.IsForeign() || isBeingAdopted)
-	// A copy that has missed a compaction cannot be promoted (rule R13). It will be set aside.
-	return usable && r.Generation >= e.Generation && p.isNodeAlive(s.Node)
+	return !r.IsForeign() || isBeingAdopted
 }
 
 // isStillEmpty reports whether r is of a new copy that was never filled.
@@ -101,7 +113,8 @@ func (p *planner) isMissingAfterRecovery(vol *Volume, h volume.Holder) bool {
 // while an alive copy in sync has not been reported, because that one may have more.
 func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 	notHeardYet := func(h volume.Holder) bool {
-		return p.isAlive(h) && !vol.isLost(h) && vol.exactReport(h) == nil && !p.isMissingAfterRecovery(vol, h)
+		isKnownGone := vol.isLost(h) || p.isMissingAfterRecovery(vol, h)
+		return p.isAlive(h) && vol.exactReport(h) == nil && !isKnownGone
 	}
 	if slices.ContainsFunc(vol.Entry.InSync, notHeardYet) {
 		return false
@@ -129,7 +142,11 @@ func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 // after a restore. No shard can be rebuilt from it.
 func (vol *Volume) predatesShards(r *volume.CopyReport) bool {
 	e := vol.Entry
-	return e.Coding != nil && !e.Unsure && !r.IsForeign() && (r.Generation < e.Generation || r.Size < e.Coding.End)
+	canCompare := e.Coding != nil && !e.Unsure && !r.IsForeign()
+	if !canCompare {
+		return false
+	}
+	return r.Generation < e.Generation || r.Size < e.Coding.End
 }
 
 // describeLoss says, for weedd forget, which copies and how many files are abandoned with vol,

@@ -37,7 +37,11 @@ func isEarlierStateOf(e *volume.Entry, r *volume.CopyReport) bool {
 
 // namesCopy reports whether e names the copy on any node. Its disk may have moved to another.
 func namesCopy(e *volume.Entry, id volume.CopyID) bool {
-	return slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), func(h volume.Holder) bool { return h.Copy == id })
+	return hasCopyID(e.InSync, id) || hasCopyID(e.Joining, id)
+}
+
+func hasCopyID(holders []volume.Holder, id volume.CopyID) bool {
+	return slices.ContainsFunc(holders, func(h volume.Holder) bool { return h.Copy == id })
 }
 
 // mayKeepCopyIn reports whether dir is not drained, and can be written. It may be full.

@@ -35,7 +35,13 @@ func (c *candidates) fullestDisk(vol *Volume) (share float64) {
 
 // hasWorkingDir reports whether d is a directory of s that is at worst full, and is not being drained.
 func (s *candidate) hasWorkingDir(d volume.DiskReport) bool {
-	return (d.Fenced == "" || d.Full) && !d.Missing && !s.Drain.Has(d.Dir)
+	return isAtWorstFull(d) && !s.Drain.Has(d.Dir)
+}
+
+// isAtWorstFull reports whether the directory d is there, and takes new data unless it is full.
+func isAtWorstFull(d volume.DiskReport) bool {
+	isFailing := d.Fenced != "" && !d.Full
+	return !d.Missing && !isFailing
 }
 
 // uploadRoom is what the disks take of the uploads of one spec, while these stay in copies.

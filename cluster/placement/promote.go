@@ -78,6 +78,8 @@ func (p *planner) promotedEntry(vol *Volume, c reportedCopy) (next volume.Entry,
 	inSync := slices.Contains(e.InSync, c.holder) && !vol.isObsoleteCopy(r)
 	onReadOnlyDisk := r.Frozen
 	failedWithoutFiles := r.State == volume.CopyFailed && r.Size == 0 && !onReadOnlyDisk
+	isUnusable := r.State == volume.CopyLost || failedWithoutFiles
+	wasNeverFilled := r.Size == 0 && r.Epoch == 0
 	switch {
 	case inSync && onReadOnlyDisk:
 		return next, fmt.Sprintf("the copy on node %s is in sync, on a read-only disk; "+
@@ -85,9 +87,9 @@ func (p *planner) promotedEntry(vol *Volume, c reportedCopy) (next volume.Entry,
 	case inSync && r.State == volume.CopyFailed:
 		return next, fmt.Sprintf(
 			"the copy on node %s is in sync and has failed; it continues by itself once its disk works", node)
-	case r.State == volume.CopyLost, failedWithoutFiles, onReadOnlyDisk && e.Coding != nil:
+	case isUnusable, e.Coding != nil && onReadOnlyDisk:
 		return next, fmt.Sprintf("the copy on node %s is %s (%s)", node, r.State, cmp.Or(r.Reason, "no reason given"))
-	case e.Coding != nil && r.Size == 0 && r.Epoch == 0:
+	case e.Coding != nil && wasNeverFilled:
 		return next, fmt.Sprintf("the copy on node %s has not been built from the shards yet", node)
 	case r.Generation > e.Generation:
 		return next, fmt.Sprintf("the copy on node %s is at generation %d, the volume only at %d",
@@ -95,42 +97,50 @@ func (p *planner) promotedEntry(vol *Volume, c reportedCopy) (next volume.Entry,
 	}
 	next = *e
 	next.Primary, next.InSync, next.Joining, next.Generation = node, []volume.Holder{c.holder}, nil, r.Generation
-	return next, p.planPromotedCoding(vol, &next, c)
+	refused = p.planPromotedCoding(vol, &next, c)
+	return next, refused
 }
 
 // isObsoleteCopy reports whether the volume has left the files of a copy behind: it was compacted, or
 // taken out of its shards. A copy in sync has such files only after a restore.
 func (vol *Volume) isObsoleteCopy(r *volume.CopyReport) bool {
-	return r.Generation < vol.Entry.Generation || vol.Entry.Coding == nil && !hasPrefix(r)
+	missedCompaction := r.Generation < vol.Entry.Generation
+	missedDecoding := vol.Entry.Coding == nil && !hasPrefix(r)
+	return missedCompaction || missedDecoding
 }
 
-// copyOn finds the copy of vol that a node reports, named by the entry or not. It prefers a
-// usable one: a node that got the disk of another has lost its own copy, and has that node's. Of
-// two usable ones it takes the newer, which may be a failed copy whose replacement was not filled.
-func (p *planner) copyOn(vol *Volume, node volume.NodeID) (c reportedCopy, ok bool) {
-	consider := func(r *volume.CopyReport) {
-		if r != nil && !r.IsForeign() && (!ok || isBetterOnNode(r, c.report)) {
-			c, ok = reportedCopy{volume.Holder{Node: node, Copy: r.Copy}, r}, true
-		}
-	}
-	consider(vol.reportFrom(node))
+// copyOn returns the best copy of ours that a node reports of vol, whether the entry names it or not. A node may report
+// several: it may have got the disk of another node, or have a failed copy beside its replacement.
+func (p *planner) copyOn(vol *Volume, node volume.NodeID) (best reportedCopy, ok bool) {
+	reports := []*volume.CopyReport{vol.reportFrom(node)}
 	for _, s := range p.strays[vol.Entry.Volume] {
 		if s.Node == node {
-			consider(s.Report)
+			reports = append(reports, s.Report)
 		}
 	}
-	return c, ok
+	for _, r := range reports {
+		if r == nil || r.IsForeign() {
+			continue
+		}
+		if !ok || isBetterOnNode(r, best.report) {
+			best, ok = reportedCopy{volume.Holder{Node: node, Copy: r.Copy}, r}, true
+		}
+	}
+	return best, ok
 }
 
-// isBetterOnNode reports whether to promote a instead of b, which is on the same node.
+// isBetterOnNode reports whether to promote a instead of b, which is on the same node. A healthy copy beats any other,
+// unless that one is on a read-only disk, or has failed and has more data. Of two healthy copies the newer wins.
 func isBetterOnNode(a, b *volume.CopyReport) bool {
 	switch {
 	case b.Frozen:
 		return false
+	case a.State == volume.CopyHealthy && b.State == volume.CopyHealthy:
+		return isNewer(a, b)
 	case a.State == volume.CopyHealthy && b.State == volume.CopyFailed:
 		return !hasMore(b, a)
 	case a.State == volume.CopyFailed && b.State == volume.CopyHealthy:
 		return hasMore(a, b)
 	}
-	return a.State == volume.CopyHealthy && (b.State != volume.CopyHealthy || isNewer(a, b))
+	return a.State == volume.CopyHealthy
 }

@@ -169,7 +169,7 @@ func (c *candidates) isAlive(h volume.Holder) bool { return c.isNodeAlive(h.Node
 // isBusy reports whether s builds as many copies at a time as it may.
 func (p *planner) isBusy(s *candidate) bool { return s.joining >= p.settings.RepairCopies }
 
-// withoutCopyLimit returns a planner to which no node is busy. It finds out what is possible once other copies are done.
+// withoutCopyLimit returns a planner to which no node is busy. It shows what is possible once other copies are done.
 func (p *planner) withoutCopyLimit() *planner {
 	unlimited := *p
 	unlimited.settings.RepairCopies = math.MaxInt

@@ -8,10 +8,10 @@ import (
 	"weedd/volume"
 )
 
-// GrantRequest turns the request of a copy into the change to propose, which is valid only without an error. Each grant
-// method edits the draft's next entry. v needs to show only vol and the nodes of its holders. The error is
-// volume.ErrStale if the request is of another epoch or the copy may not make it, volume.ErrUnavailable if it cannot be
-// granted now, and another one if it does not suit the entry.
+// GrantRequest turns the request of a copy into the change to propose, which is valid only without an error. v needs to
+// show only vol and the nodes of its holders. The error is volume.ErrStale if the request is of another epoch or the
+// copy may not make it. It is volume.ErrUnavailable if the request cannot be granted now, and another one if it does
+// not suit the entry.
 func GrantRequest(v View, settings Settings, vol Volume, req volume.Request) (catalog.Change, error) {
 	e := vol.Entry
 	if err := CheckRequester(e, req); err != nil {
@@ -29,8 +29,13 @@ func GrantRequest(v View, settings Settings, vol Volume, req volume.Request) (ca
 	p := &planner{candidates: newCandidates(v), settings: settings.WithDefaults()}
 	d := &draft{planner: p, vol: &vol, next: *e}
 	d.next.InSync, d.next.Joining = slices.Clone(e.InSync), slices.Clone(e.Joining)
-	ch := catalog.Change{Version: e.Version}
-	var err error
+	return d.grant(req)
+}
+
+// grant edits the draft as the kind of req asks, and returns the change. That is valid only without an error.
+func (d *draft) grant(req volume.Request) (ch catalog.Change, err error) {
+	e := d.vol.Entry
+	ch.Version = e.Version
 	switch req.Kind {
 	case volume.RequestLead:
 		ch.Renew = true
@@ -67,15 +72,16 @@ func GrantRequest(v View, settings Settings, vol Volume, req volume.Request) (ca
 
 // CheckRequester returns nil if the copy may make this request now, else volume.ErrStale.
 func CheckRequester(e *volume.Entry, req volume.Request) error {
-	from, inSync, ok := e.Holder(req.From.Node)
+	holder, inSync, _ := e.Holder(req.From.Node)
+	yieldsAsFailed := req.Kind == volume.RequestYield && req.Failed
+	anyCopyMayAsk := req.Kind == volume.RequestLead || yieldsAsFailed
 	switch {
 	case req.Epoch != e.Epoch:
 		return fmt.Errorf("%w: volume %d is at epoch %d, not %d", volume.ErrStale, e.Volume, e.Epoch, req.Epoch)
-	case !ok || !inSync || from != req.From:
+	case !inSync || holder != req.From:
 		return fmt.Errorf("%w: volume %d: copy %s on node %s is not in sync in epoch %d",
 			volume.ErrStale, e.Volume, req.From.Copy, req.From.Node, e.Epoch)
-	case req.Kind == volume.RequestLead, req.Kind == volume.RequestYield && req.Failed: // any copy in sync may ask
-	case req.From.Node != e.Primary:
+	case req.From.Node != e.Primary && !anyCopyMayAsk:
 		return fmt.Errorf("%w: %w", volume.ErrStale, &volume.NotPrimaryError{Volume: e.Volume, Primary: e.Primary})
 	}
 	return nil

@@ -33,32 +33,42 @@ type RestoreRequest struct {
 func PlanRestore(v View, cat *catalog.Catalog, settings Settings, req RestoreRequest) (plan RestorePlan, err error) {
 	p := newRestorePlanner(v, cat, settings, req)
 	for _, b := range req.Volumes {
-		o, decided := p.judge(b)
-		if !decided {
-			if o, err = p.place(b); err != nil {
-				return RestorePlan{}, fmt.Errorf("%s: %w", describeBackedUp(b), err)
-			}
+		outcome, err := p.outcomeFor(b)
+		if err != nil {
+			return RestorePlan{}, fmt.Errorf("%s: %w", describeBackedUp(b), err)
 		}
-		if vol := p.volumes[b.Volume]; vol != nil && req.Yielding[b.Volume] {
-			o.Taken = &vol.Entry.Spec // of the volume that has the number now, and will give it up
-		}
-		o.Volume = b.Volume
-		if o.Why != "" {
-			o.Why = describeBackedUp(b) + ": " + o.Why
-		}
-		plan.Outcomes = append(plan.Outcomes, o)
-		if len(o.Nodes) == 0 {
+		plan.Outcomes = append(plan.Outcomes, outcome)
+		if getsNewCopies := len(outcome.Nodes) > 0; !getsNewCopies {
 			continue
 		}
-		if p.goesIntoShards(o.Spec, b.Restoring) {
-			p.isRoomComing = true
+		if p.goesIntoShards(outcome.Spec, b.Restoring) {
+			p.isRoomComing = true // so later volumes may wait for that room
 			if req.InWaves {
 				b.Restoring.Form = volume.FormShards
 			}
 		}
-		plan.Volumes = append(plan.Volumes, p.newLife(b, o))
+		plan.Volumes = append(plan.Volumes, p.newLife(b, outcome))
 	}
 	return plan, nil
+}
+
+// outcomeFor decides what becomes of the volume b of a backup. If b needs new copies, it reserves their nodes.
+func (p *restorePlanner) outcomeFor(b cluster.RestoreVolume) (o cluster.RestoreOutcome, err error) {
+	o, decided := p.judge(b)
+	if !decided {
+		o, err = p.place(b)
+		if err != nil {
+			return cluster.RestoreOutcome{}, err
+		}
+	}
+	o.Volume = b.Volume
+	if vol := p.volumes[b.Volume]; vol != nil && p.req.Yielding[b.Volume] {
+		o.Taken = &vol.Entry.Spec // of the volume that has the number now, and will give it up
+	}
+	if o.Why != "" {
+		o.Why = describeBackedUp(b) + ": " + o.Why
+	}
+	return o, nil
 }
 
 func describeBackedUp(b cluster.RestoreVolume) string {
@@ -116,7 +126,7 @@ func (p *restorePlanner) trialAdvice(collection string) string {
 // reuses reports whether the volume b takes over its number from a different volume, which this cluster has
 // deleted.
 func (p *restorePlanner) reuses(b cluster.RestoreVolume) bool {
-	return p.req.Reuse && p.cat.MayReuse(b.Volume) && !p.cat.SharesVolume(b.Volume, p.req.Cluster, b.Origin)
+	return p.req.Reuse && p.cat.MayReuse(b.Volume) && !p.isSameVolume(b)
 }
 
 // judge decides whether the volume b of a backup needs no new copies: because the cluster has it or is restoring it
@@ -132,25 +142,31 @@ func (p *restorePlanner) judge(b cluster.RestoreVolume) (o cluster.RestoreOutcom
 	return o, false
 }
 
-// judgeNumber decides by what the number of b means in this cluster.
+// judgeNumber decides about the volume b of a backup by what its number means in this cluster. decided is false if the
+// number is free for b, which then needs new copies.
 func (p *restorePlanner) judgeNumber(b cluster.RestoreVolume) (o cluster.RestoreOutcome, decided bool) {
-	vol := p.volumes[b.Volume]
-	// the backup and this cluster mean one volume by the number
-	sameVolume := p.cat.SharesVolume(b.Volume, p.req.Cluster, b.Origin)
+	if isGivenUp := p.req.Yielding[b.Volume] || p.reuses(b); isGivenUp { // by the volume that has or had the number
+		return o, false
+	}
+	vol, isSameVolume := p.volumes[b.Volume], p.isSameVolume(b)
 	switch {
-	case p.req.Yielding[b.Volume], p.reuses(b): // the volume that has or had the number gives it up
-	case vol != nil && (!sameVolume || !vol.Entry.Spec.MayBeSameVolume(b.Spec)):
+	case vol != nil && isSameVolume && vol.Entry.Spec.MayBeSameVolume(b.Spec):
+		return p.judgeExisting(b, vol)
+	case vol != nil:
 		collection := vol.Entry.Spec.Collection
 		return refusal(b, "this cluster uses that number for other files%s; %s%s",
 			inCollection(collection), p.trialAdvice(collection), otherFilesAdvice), true
-	case vol != nil:
-		return p.judgeExisting(b, vol)
 	case !p.cat.Deleted(b.Volume): // the catalog has never used the number
-		return p.judgeUnused(b, sameVolume)
-	case !sameVolume: // the number is of a deleted volume, and only that same volume may come back
+		return p.judgeUnused(b)
+	case !isSameVolume: // the number is of a deleted volume, and only that same volume may come back
 		return refusal(b, "this cluster has used that number for other files, which were deleted; %s", otherFilesAdvice), true
 	}
 	return o, false
+}
+
+// isSameVolume reports whether the backup and this cluster mean one volume by the number of b.
+func (p *restorePlanner) isSameVolume(b cluster.RestoreVolume) bool {
+	return p.cat.SharesVolume(b.Volume, p.req.Cluster, b.Origin)
 }
 
 // whyCannotHold says why b cannot become a volume of weedd; "" if it can.
@@ -178,15 +194,16 @@ func (p *restorePlanner) judgeExisting(b cluster.RestoreVolume, vol *Volume) (o 
 		return o, true
 	}
 	o.State = cluster.RestoreFilling
-	usable := func(h volume.Holder) bool { return !vol.isBad(h) && !p.isOverdue(h) }
-	switch sameLog := e.Restoring.Log == b.Restoring.Log && e.Generation == b.Generation; {
+	sameLog := e.Restoring.Log == b.Restoring.Log && e.Generation == b.Generation
+	switch {
 	case e.Unsure && !sameLog: // after a recovery of the masters the entry may be outdated, so it is not replaced
 		return refusal(b, "%s", o.Why), true
 	case e.Unsure:
 		return o, true
-	default:
-		return o, sameLog && slices.ContainsFunc(e.InSync, usable)
 	}
+	usable := func(h volume.Holder) bool { return !vol.isBad(h) && !p.isOverdue(h) }
+	canGoOn := sameLog && slices.ContainsFunc(e.InSync, usable)
+	return o, canGoOn
 }
 
 // whyUnreadable says why no copy of vol can be read, and what to do; "" if one can.
@@ -202,19 +219,19 @@ func (p *restorePlanner) whyUnreadable(vol *Volume) string {
 		vol.Entry.Volume)
 }
 
-// judgeUnused decides about a volume of a backup whose number the catalog has never used, by the files that
-// nodes have under that number. SeaweedFS's files of this very volume count as in use, and any others refuse
-// the restore. same says that the backup and this cluster mean the same volume by the number. decided is false
-// if no files are in the way.
-func (p *restorePlanner) judgeUnused(b cluster.RestoreVolume, same bool) (o cluster.RestoreOutcome, decided bool) {
-	strays, ownForeign := p.allStrays[b.Volume], same && b.Restoring.Adopted
+// judgeUnused decides about a volume of a backup whose number the catalog has never used, by the files that nodes have
+// under that number. If they are SeaweedFS's files of this very volume, it counts as in use. Any other files refuse
+// the restore. decided is false if no files are in the way.
+func (p *restorePlanner) judgeUnused(b cluster.RestoreVolume) (o cluster.RestoreOutcome, decided bool) {
+	strays := p.allStrays[b.Volume]
+	wasForeignHere := p.isSameVolume(b) && b.Restoring.Adopted // this cluster has served it from SeaweedFS's files
 	for _, s := range strays {
 		switch {
 		case !s.Report.IsForeign():
 			return refusal(b, "node %s has %s, which is not in the catalog; "+
 				"run weedd takeover first, or move that volume's files out of the directory and restart weedd there",
 				s.Node, s.Path()), true
-		case !ownForeign || s.Report.Spec.Collection != b.Spec.Collection:
+		case !wasForeignHere || s.Report.Spec.Collection != b.Spec.Collection:
 			return refusal(b, "node %s has SeaweedFS's files with that number, %s; "+
 				"move them out of the directory and restart weedd there, or %s",
 				s.Node, s.Path(), otherFilesAdvice), true
@@ -229,7 +246,7 @@ func (p *restorePlanner) judgeUnused(b cluster.RestoreVolume, same bool) (o clus
 		}
 		return o, true
 	}
-	if ownForeign && len(p.req.Unheard) > 0 {
+	if wasForeignHere && len(p.req.Unheard) > 0 {
 		return refusal(b,
 			"SeaweedFS's files of it may still exist, because %s; if that is permanently lost, run weedd drain on it",
 			p.req.Unheard[0]), true
@@ -237,21 +254,19 @@ func (p *restorePlanner) judgeUnused(b cluster.RestoreVolume, same bool) (o clus
 	return o, false
 }
 
-// place chooses the spec and the nodes of a volume, and counts their space as taken.
+// place chooses the spec and the nodes of the volume b, and counts their space as taken. If there are no such nodes,
+// the outcome says that b waits or is refused. The only error is ErrAway.
 func (p *restorePlanner) place(b cluster.RestoreVolume) (cluster.RestoreOutcome, error) {
 	spec, err := p.chooseSpec(b.Spec, b.Restoring.Form)
 	if err != nil {
 		return refusal(b, "%v; add volume servers, or choose another with --replication", err), nil
 	}
-	blocked := func(s *candidate) bool {
-		isForeignHere := func(o Stray) bool { return o.Node == s.ID && o.Report.IsForeign() }
-		return slices.Contains(s.Blocked, b.Volume) || slices.ContainsFunc(p.allStrays[b.Volume], isForeignHere)
-	}
+	blocked := func(s *candidate) bool { return p.hasForeignFiles(s, b.Volume) }
 	vol := p.volumes[b.Volume]
 	if vol != nil {
 		p.release(vol) // the new copies replace its present ones
 	}
-	startsOver := vol != nil && vol.Entry.Restoring != nil // it has had its turn
+	startsOver := vol != nil && vol.Entry.Restoring != nil // then it does not wait for room again
 	if p.isRoomComing && !startsOver {
 		if o, decided := p.placeBesideShards(spec, b.Restoring.Log.End, blocked); decided {
 			return o, nil
@@ -265,6 +280,12 @@ func (p *restorePlanner) place(b cluster.RestoreVolume) (cluster.RestoreOutcome,
 		return refusal(b, "%v", err), nil
 	}
 	return cluster.RestoreOutcome{State: cluster.RestoreFilling, Spec: spec, Nodes: nodes}, nil
+}
+
+// hasForeignFiles reports whether s has another program's files with the number id.
+func (p *restorePlanner) hasForeignFiles(s *candidate, id volume.ID) bool {
+	isForeignHere := func(o Stray) bool { return o.Node == s.ID && o.Report.IsForeign() }
+	return slices.Contains(s.Blocked, id) || slices.ContainsFunc(p.allStrays[id], isForeignHere)
 }
 
 // chooseSpec returns the spec that is closest to the backup's, of those that the nodes could meet if all

@@ -20,27 +20,32 @@ type restoreSpace struct{ *balancer }
 // way to it, and by the planned loads. A directory without a limit on its volumes counts as having endless slots.
 func newRestoreSpace(v View, settings Settings, planned []cluster.PlannedLoad) restoreSpace {
 	r := restoreSpace{newBalancer(v, settings)}
-	for _, l := range planned {
-		s := r.byID[l.Node]
-		if s == nil || l.Copies <= 0 {
-			continue
-		}
-		portions := min(l.Copies, maxPlannedCopies)
-		for range portions { // one by one, so that the bytes spread over the node's disks
-			r.addBytes(s, l.Disk, l.Bytes/int64(portions))
-		}
-		s.freeSlots[l.Disk] -= l.Copies
-		s.copies += l.Copies
+	for _, load := range planned {
+		r.addPlannedLoad(load)
 	}
 	for _, s := range r.all {
 		for _, d := range s.Disks {
 			hasNoLimit := d.Max-d.Used == volume.SpareSlots // such a directory always reports this many free slots
-			if hasNoLimit && d.Fenced == "" && !d.Missing && !s.Drain.Has(d.Dir) {
+			if hasNoLimit && s.dirTakesData(d) {
 				s.freeSlots[d.Disk] += unlimitedSlots
 			}
 		}
 	}
 	return r
+}
+
+// addPlannedLoad counts the bytes and slots of copies that are planned for a node, and not in the view.
+func (r restoreSpace) addPlannedLoad(load cluster.PlannedLoad) {
+	s := r.byID[load.Node]
+	if s == nil || load.Copies <= 0 {
+		return
+	}
+	portions := min(load.Copies, maxPlannedCopies)
+	for range portions { // one by one, so that the bytes spread over the node's disks
+		r.addBytes(s, load.Disk, load.Bytes/int64(portions))
+	}
+	s.freeSlots[load.Disk] -= load.Copies
+	s.copies += load.Copies
 }
 
 const (
@@ -52,10 +57,13 @@ const (
 // roomiestDisk returns the disk of s with the most room; nil if its size is not known.
 func (r restoreSpace) roomiestDisk(s *candidate, kind volume.DiskType) (best *disk) {
 	room := func(d *disk) int64 { return d.fs.freeBytes + d.fs.pendingFreeBytes }
+	takesCopies := func(dir volume.DiskReport) bool { return dir.Fenced == "" && dir.Used < dir.Max }
 	for _, d := range r.disks {
-		usable := func(dir volume.DiskReport) bool { return dir.Fenced == "" && dir.Used < dir.Max }
-		takesCopy := d.node == s && d.diskType == kind && slices.ContainsFunc(d.dirs, usable)
-		if takesCopy && (best == nil || room(d) > room(best)) {
+		isOfThatKind := d.node == s && d.diskType == kind
+		if !isOfThatKind || !slices.ContainsFunc(d.dirs, takesCopies) {
+			continue
+		}
+		if best == nil || room(d) > room(best) {
 			best = d
 		}
 	}
@@ -82,7 +90,8 @@ func (r restoreSpace) release(vol *Volume) {
 	}
 }
 
-// hasRoom reports whether s has a slot for a copy of that size, on a disk that stays below a share.
+// hasRoom reports whether s has a slot for a copy of that size, and its disk is then filled to that share at most. A
+// disk whose size is not known counts as having room.
 func (r restoreSpace) hasRoom(s *candidate, kind volume.DiskType, size int64, share float64) bool {
 	d := r.roomiestDisk(s, kind)
 	return s.hasFreeSlot(kind) && (d == nil || d.fsUsageWith(size) <= share)
@@ -99,15 +108,10 @@ func (r restoreSpace) reserve(spec volume.Spec, size int64, blocked func(*candid
 	return nil, r.errNoNodes(spec, size, blocked)
 }
 
-// reserveOn is reserve among the nodes where the volume fits, and returns nil if they are too few. Emptier disks come
-// first, and then nodes as for a new volume.
+// reserveOn chooses the nodes for all copies of a volume among those that fits accepts, the primary first, and counts
+// their space as taken. It prefers emptier disks, and returns nil if the nodes are too few.
 func (r restoreSpace) reserveOn(spec volume.Spec, size int64, fits func(*candidate) bool) []volume.NodeID {
-	for _, s := range r.all {
-		s.specCopies = 0 // findFullLayout sorts by this first, so here it holds the disk's percentage in use
-		if d := r.roomiestDisk(s, spec.Disk); d != nil {
-			s.specCopies = int(100 * d.fullnessWith(0))
-		}
-	}
+	r.preferEmptierDisks(spec.Disk)
 	takesIt := func(s *candidate) bool { return s.SupportsRestore && fits(s) }
 	nodes := r.findFullLayout(GrowRequest{Spec: spec}, takesIt)
 	if nodes == nil {
@@ -118,6 +122,17 @@ func (r restoreSpace) reserveOn(spec volume.Spec, size int64, fits func(*candida
 	}
 	r.reserveVolume(nodes, spec.Disk)
 	return nodes
+}
+
+// preferEmptierDisks makes findFullLayout take the nodes with the emptiest disks first. That function sorts nodes by
+// specCopies, which a restore has no other use for. So this field gets the percentage of the disk that is in use.
+func (r restoreSpace) preferEmptierDisks(kind volume.DiskType) {
+	for _, s := range r.all {
+		s.specCopies = 0
+		if d := r.roomiestDisk(s, kind); d != nil {
+			s.specCopies = int(100 * d.fullnessWith(0))
+		}
+	}
 }
 
 // errNoNodes says, node by node, why reserve has found no place for a volume. The error matches ErrAway if waiting may

@@ -21,8 +21,8 @@ func (p *restorePlanner) goesIntoShards(spec volume.Spec, r volume.Restoring) bo
 	}
 	return slices.ContainsFunc(p.req.Code.shardSchemes(), func(l shardLayout) bool {
 		l.nodes = nodes
-		l.distribute(spec.Placement, nil, 0)
-		return l.savesSpace(&volume.Entry{Spec: spec}, r.Log.End) && l.survivesLosses(spec.Placement, 0)
+		l.distribute(spec.Placement, nil, 0) // without regard to room
+		return l.savesSpace(&volume.Entry{Spec: spec}, r.Log.End) && l.survivesLosses(spec.Placement, noExtraHost)
 	})
 }
 
@@ -35,6 +35,7 @@ func (p *restorePlanner) expectsRoom() bool {
 	return len(p.req.Planned) > 0 || slices.ContainsFunc(p.view.Volumes, p.willFreeRoom)
 }
 
+// willFreeRoom reports whether vol is being put into shards, or will be once it has its turn.
 func (p *restorePlanner) willFreeRoom(vol Volume) bool {
 	switch e := vol.Entry; {
 	case e.Coding != nil:
@@ -59,8 +60,9 @@ func (p *restorePlanner) placeBesideShards(
 		return cluster.RestoreOutcome{State: cluster.RestoreFilling, Spec: spec, Nodes: nodes}, true
 	}
 	lacksOnlyRoom := func(s *candidate) bool {
-		isFull := slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Full })
-		return s.isStaying() && s.Ready && s.SupportsRestore && !blocked(s) && (isFull || s.hasFreeSlot(spec.Disk))
+		takesRestores := s.isStaying() && s.Ready && s.SupportsRestore
+		mayHaveSlot := s.hasFullDir() || s.hasFreeSlot(spec.Disk) // the slots of a full directory are not counted
+		return takesRestores && mayHaveSlot && !blocked(s)
 	}
 	if p.findFullLayout(GrowRequest{Spec: spec}, lacksOnlyRoom) == nil {
 		return o, false

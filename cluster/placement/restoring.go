@@ -15,6 +15,7 @@ import (
 // creates all its volumes at once.
 const restoreCreationFactor = 12
 
+// understands reports whether the build of s can hold a copy of e, which may be of S3 or being restored.
 func (s *candidate) understands(e *volume.Entry) bool {
 	return (e.Restoring == nil || s.SupportsRestore) && s.mayHold(e.Spec)
 }
@@ -36,7 +37,8 @@ func (vol *Volume) RestoredBytes() int64 {
 	return 0
 }
 
-// IsFilled reports whether a volume is being restored, and every copy in sync has its whole log.
+// IsFilled reports whether a volume is being restored, and every copy in sync has its whole log. The primary's report
+// shows that, because committed bytes are on all of them.
 func (vol *Volume) IsFilled() bool {
 	e := vol.Entry
 	if e.Restoring == nil || e.State == volume.StateNew {
@@ -72,17 +74,21 @@ func endRestoring(e *volume.Entry) {
 	if r.ReadOnly {
 		e.State = volume.StateReadOnly
 	}
-	if e.Coding == nil && !(r.ReadOnly && r.Form == volume.FormShards) { // a read-only volume cannot go into shards
+	isImpossible := r.ReadOnly && r.Form == volume.FormShards // a read-only volume cannot go into shards
+	if e.Coding == nil && !isImpossible {
 		e.Form = cmp.Or(e.Form, r.Form)
 	}
 }
 
-// recoverRestoring decides whether the restore of an unsure volume goes on. The decision that ended it may be
-// among those that the masters have lost. That shows in the newest copy, which was then written to, compacted
-// or put into shards.
+// recoverRestoring sets the state of next, the recovered entry of a volume that was being restored by the entry old.
+// The masters may have lost the decision that ended the restore. So it ends if the newest copy shows that the volume
+// has been in use since. Otherwise the restore goes on.
 func recoverRestoring(next, old *volume.Entry, newest *volume.CopyReport) {
 	next.State = volume.StateReadOnly
-	if next.Generation != old.Generation || next.Coding != nil || newest.Size > old.Restoring.Log.End {
+	wasCompacted := next.Generation != old.Generation
+	wasEncoded := next.Coding != nil
+	wasWrittenTo := newest.Size > old.Restoring.Log.End
+	if wasCompacted || wasEncoded || wasWrittenTo {
 		endRestoring(next)
 	}
 }

@@ -21,6 +21,9 @@ type shardLayout struct {
 	insteadOf    string   // a wider scheme that has lacked only the room, as in "4+2"
 }
 
+// Values for the extraHosts of survivesLosses.
+const noExtraHost, oneExtraHost = 0, 1
+
 // chooseShardLayout chooses how many shards a volume gets and on which nodes, or says why there is no layout.
 // It takes the first scheme that saves space and that placeShards can place. A later scheme takes more space for good,
 // so it waits if the first lacks only room that other work may free.
@@ -103,7 +106,6 @@ func (p *planner) placeShards(
 		emptierRack := cmp.Compare(l.nodesInRack(a), l.nodesInRack(b))
 		return cmp.Or(emptierRack, roomier, cmp.Compare(a.copies, b.copies), breakTie(e.Volume, a.ID, b.ID))
 	}
-	const noExtraHost, oneExtraHost = 0, 1
 	for {
 		l.distribute(e.Spec.Placement, rooms, shardLength)
 		survivesExtra := l.survivesLosses(e.Spec.Placement, oneExtraHost)
@@ -276,7 +278,6 @@ func (l *shardLayout) resolveDuplicates(p volume.Placement) bool {
 	resolveFrom = func(shard int) bool {
 		if shard == l.data+l.parity {
 			tries--
-			const noExtraHost = 0
 			return l.survivesLosses(p, noExtraHost)
 		}
 		bit, before := uint32(1)<<shard, slices.Clone(l.parts)

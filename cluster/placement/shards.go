@@ -132,7 +132,6 @@ func (d *draft) planSpread() (added []*candidate, shards []uint32) {
 	l, _ := d.layoutOf(holders, parts)
 	held := len(l.nodes)
 	others := d.nodesToSpreadTo(holders)
-	const noExtraHost = 0
 	for ; !l.survivesLosses(d.next.Spec.Placement, noExtraHost); others = others[1:] {
 		order := fewestShardsFirst(l.parts)
 		if len(others) == 0 || held == 0 {

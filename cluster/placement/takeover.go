@@ -77,23 +77,21 @@ func PlanTakeover(v View, lost Lost) (t Takeover) {
 	return t
 }
 
-// whyTakeoverWaits says why a takeover waits for a node; "" if it does not. A node that is down counts
-// as back if it was replaced: its host was installed anew.
+// whyTakeoverWaits says why a takeover waits for a node; "" if it does not. A node that is down is not waited for if it
+// was declared lost, is drained, or was replaced by a new installation. A node that is up must report in any case.
 func (p *planner) whyTakeoverWaits(s *candidate) string {
+	isDeclaredLost := slices.Contains(p.waived, s.ID)
 	switch {
-	case s.Alive && s.Reported && s.allDirsUsable():
-		return ""
-	case slices.Contains(p.waived, s.ID) && (!s.Alive || s.Reported):
-		// it was declared lost; if it is up, it must report all the same
-		return ""
-	case !s.Alive && (s.Drain.Node || s.Replaced):
+	case !s.Alive && (isDeclaredLost || !s.isStaying()):
 		return ""
 	case !s.Alive:
 		return fmt.Sprintf("node %s is down", s.ID)
 	case !s.Reported:
 		return fmt.Sprintf("node %s has not reported its volumes yet", s.ID)
+	case !s.allDirsUsable() && !isDeclaredLost:
+		return fmt.Sprintf("node %s has a directory that cannot be used", s.ID)
 	}
-	return fmt.Sprintf("node %s has a directory that cannot be used", s.ID)
+	return ""
 }
 
 // takeoverObstacle says why a volume is not taken over: not yet, or not at all. At most one field is set.
@@ -114,18 +112,12 @@ func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume
 	if why != "" {
 		return t, takeoverObstacle{waitsFor: why}
 	}
-	if id > catalog.MaxAdoptedID {
-		why := fmt.Sprintf("volume numbers above %d cannot be taken over", catalog.MaxAdoptedID)
+	if why := whyNotTakenOver(id, best, others); why != "" {
 		return t, takeoverObstacle{leftBecause: why}
 	}
 	newest, copies := best.report, append([]reportedCopy{best}, others...)
 	nodes := map[volume.NodeID]bool{}
 	for _, c := range copies {
-		if what := mergeConflict(newest, c.report); what != "" {
-			why := fmt.Sprintf("the copies on node %s and node %s differ in their %s, so they come from two clusters",
-				best.holder.Node, c.holder.Node, what)
-			return t, takeoverObstacle{leftBecause: why}
-		}
 		nodes[c.holder.Node] = true
 		t.MaxKey = max(t.MaxKey, c.report.MaxKey)
 	}
@@ -146,6 +138,20 @@ func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume
 		return t, takeoverObstacle{waitsFor: found}
 	}
 	return t, takeoverObstacle{}
+}
+
+// whyNotTakenOver says why the newest copy and the others can never become the volume id; "" if they can.
+func whyNotTakenOver(id volume.ID, newest reportedCopy, others []reportedCopy) string {
+	if id > catalog.MaxAdoptedID {
+		return fmt.Sprintf("volume numbers above %d cannot be taken over", catalog.MaxAdoptedID)
+	}
+	for _, c := range others {
+		if what := mergeConflict(newest.report, c.report); what != "" {
+			return fmt.Sprintf("the copies on node %s and node %s differ in their %s, so they come from two clusters",
+				newest.holder.Node, c.holder.Node, what)
+		}
+	}
+	return ""
 }
 
 // fillFromReport gives the empty entry of a takeover what the newest copy knows of its volume.

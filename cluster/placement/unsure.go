@@ -26,7 +26,9 @@ func (p *planner) unreportedNodes(v View) (out []volume.NodeID) {
 		}
 	}
 	for id := range named {
-		if s := p.byID[id]; (s == nil || !s.Reported || !s.allDirsUsable()) && !slices.Contains(v.Waived, id) {
+		s := p.byID[id]
+		hasReportedAll := s != nil && s.Reported && s.allDirsUsable()
+		if !hasReportedAll && !slices.Contains(v.Waived, id) {
 			out = append(out, id)
 		}
 	}
@@ -48,8 +50,7 @@ func (p *planner) awaitedNodes() (out []volume.NodeID) {
 // allDirsUsable reports whether all directories of the node are usable. Reports on copies in a
 // missing or failing directory cannot be relied on.
 func (s *candidate) allDirsUsable() bool {
-	isUnusable := func(d volume.DiskReport) bool { return d.Missing || d.Fenced != "" && !d.Full }
-	return !slices.ContainsFunc(s.Disks, isUnusable)
+	return isTrueOfAll(s.Disks, isAtWorstFull)
 }
 
 // reconcileUnsure returns the step that gives a primary to a volume whose newest decision may be lost (rule R3). It
@@ -117,9 +118,9 @@ type reportedCopy struct {
 	report *volume.CopyReport
 }
 
-// copiesNewestFirst lists the reported copies of vol, whether its entry names them or not, the newest first. It
-// leaves out SeaweedFS's files, and unhealthy copies on nodes that were declared lost. If that leaves nothing, it lists
-// the newest of these that its node can revive.
+// copiesNewestFirst lists the reported copies of ours of vol, whether its entry names them or not, the newest first.
+// Unhealthy copies on nodes that were declared lost are given up, and left out. If all are, it returns the newest one
+// that its node can revive, as a last resort.
 func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 	all := slices.DeleteFunc(p.reportedCopies(vol), func(c reportedCopy) bool { return c.report.IsForeign() })
 	slices.SortFunc(all, newerCopyFirst)
@@ -127,11 +128,13 @@ func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 	isGivenUp := func(c reportedCopy) bool {
 		return slices.Contains(p.waived, c.holder.Node) && c.report.State != volume.CopyHealthy
 	}
-	counted := slices.DeleteFunc(slices.Clone(all), isGivenUp)
-	if i := slices.IndexFunc(all, p.canBeRevived); len(counted) == 0 && i >= 0 {
+	if counted := slices.DeleteFunc(slices.Clone(all), isGivenUp); len(counted) > 0 {
+		return counted
+	}
+	if i := slices.IndexFunc(all, p.canBeRevived); i >= 0 {
 		return all[i : i+1]
 	}
-	return counted
+	return nil
 }
 
 // reportedCopies lists the copies and the strays of vol, each with the latest generation that its report shows.
@@ -162,8 +165,8 @@ func newerCopyFirst(a, b reportedCopy) int {
 	)
 }
 
-// awaitedCopies returns those of a volume's copies that it waits for: the unhealthy ones, unless it has only one, which
-// can be revived.
+// awaitedCopies returns the unhealthy ones among all copies of an unsure volume. The volume waits for them, since any
+// may be the only complete one. It does not wait if it has just one copy, and its node can revive that.
 func (p *planner) awaitedCopies(all []reportedCopy) []reportedCopy {
 	if len(all) == 1 && p.canBeRevived(all[0]) {
 		return nil
@@ -175,21 +178,17 @@ func (p *planner) awaitedCopies(all []reportedCopy) []reportedCopy {
 // canBeRevived reports whether c has failed, and its node takes it into use again once it is in sync (rule R5).
 func (p *planner) canBeRevived(c reportedCopy) bool {
 	r := c.report
-	return r.State == volume.CopyFailed && r.Size > 0 && !r.Frozen && r.Shards.Data == 0 && p.isAlive(c.holder)
+	hasFailed := r.State == volume.CopyFailed && !r.Frozen
+	hasPlainFiles := r.Size > 0 && r.Shards.Data == 0
+	return hasFailed && hasPlainFiles && p.isAlive(c.holder)
 }
 
 // newestCopy returns the copy that vol should continue with after a recovery of the masters, and its other copies,
 // newest first. That is the longest copy of the newest epoch, unless an older one outranks it. If no choice is safe
 // yet, only why is set, and says what is waited for. All results are empty for a new volume that has no copy.
 func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedCopy, why string) {
-	if len(p.unreported) > 0 {
-		return best, nil, fmt.Sprintf("the masters may not know which copies are the newest, "+
-			"so they wait until every node has reported all its disks; "+
-			"still missing: %s (weedd recover --without declares a node permanently lost)", describeNodes(p.unreported))
-	}
-	if len(p.awaited) > 0 {
-		return best, nil, fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it",
-			p.awaited[0])
+	if why := p.whyReportsAreAwaited(); why != "" {
+		return best, nil, why
 	}
 	all := p.copiesNewestFirst(vol)
 	if awaited := p.awaitedCopies(all); len(awaited) > 0 {
@@ -197,45 +196,73 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 		return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one",
 			c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
 	}
-	// A copy of an older generation cannot lead, even if a lost decision, such as a restore, has made it the newest.
-	chosen := slices.IndexFunc(all, func(c reportedCopy) bool { return c.report.Generation >= vol.Entry.Generation })
-	if chosen < 0 {
-		chosen = slices.IndexFunc(all, vol.awaitsSwitch)
-	}
-	switch {
-	case len(all) == 0 && vol.Entry.State == volume.StateNew && !vol.Entry.Adopted():
-		return best, nil, ""
-	case len(all) == 0:
+	if len(all) == 0 {
+		if hadNoFiles := vol.Entry.State == volume.StateNew && !vol.Entry.Adopted(); hadNoFiles {
+			return best, nil, ""
+		}
 		return best, nil, "no node has a copy of it (if all copies are permanently lost, weedd forget deletes the volume)"
-	case chosen < 0: // all have missed a compaction
+	}
+	chosen := vol.indexOfBestCopy(all)
+	if chosen < 0 {
 		return best, nil, fmt.Sprintf("even the newest copy, on node %s, has missed a compaction: "+
 			"it is at generation %d, but the volume is at %d",
 			all[0].holder.Node, all[0].report.Generation, vol.Entry.Generation)
-	}
-	for i, c := range all {
-		if _, named := vol.Entry.Names(c.holder); named && outranks(c.report, all[chosen].report) {
-			// a copy that the entry does not name may be of another cluster
-			chosen = i
-		}
 	}
 	best = all[chosen]
 	return best, slices.Delete(all, chosen, chosen+1), ""
 }
 
+// whyReportsAreAwaited says for which nodes' reports all unsure volumes wait; "" if for none.
+func (p *planner) whyReportsAreAwaited() string {
+	if len(p.unreported) > 0 {
+		return fmt.Sprintf("the masters may not know which copies are the newest, "+
+			"so they wait until every node has reported all its disks; "+
+			"still missing: %s (weedd recover --without declares a node permanently lost)", describeNodes(p.unreported))
+	}
+	if len(p.awaited) > 0 {
+		return fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it", p.awaited[0])
+	}
+	return ""
+}
+
+// indexOfBestCopy returns the index of the copy that an unsure volume should continue with, or -1 if all have missed a
+// compaction. That is the newest copy that has missed none, unless another outranks it.
+func (vol *Volume) indexOfBestCopy(newestFirst []reportedCopy) int {
+	// A copy of an older generation cannot lead, even if a lost decision, such as a restore, has made it the newest.
+	hasPresentFiles := func(c reportedCopy) bool { return c.report.Generation >= vol.Entry.Generation }
+	best := slices.IndexFunc(newestFirst, hasPresentFiles)
+	if best < 0 {
+		best = slices.IndexFunc(newestFirst, vol.awaitsSwitch)
+	}
+	if best < 0 {
+		return -1
+	}
+	for i, c := range newestFirst {
+		_, isNamed := vol.Entry.Names(c.holder) // a copy that the entry does not name may be of another cluster
+		if isNamed && outranks(c.report, newestFirst[best].report) {
+			best = i
+		}
+	}
+	return best
+}
+
 // nodeToPromote returns the node with the newest copy of an unsure volume, if that copy was not in sync and no copy in
-// sync is left; otherwise "". Such a copy may have next to nothing, so only an operator continues with it (rule R7). A
-// lost decision that had put it in sync would have given it a later epoch than the entry has.
+// sync is left; otherwise "". Such a copy may have next to nothing, so only an operator continues with it (rule R7).
 func (p *planner) nodeToPromote(vol *Volume) volume.NodeID {
 	e := vol.Entry
-	best, others, why := p.newestCopy(vol)
-	if why != "" || best.report == nil || e.Coding != nil || e.Restoring != nil || e.State == volume.StateNew {
+	isPlainAndInUse := e.Coding == nil && e.Restoring == nil && e.State != volume.StateNew
+	isTakeover := len(e.InSync) == 0 // no entry says which copies were in sync
+	if !isPlainAndInUse || isTakeover {
 		return ""
 	}
-	wasInSync := func(c reportedCopy) bool { // its node may have got another id
-		return slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h.Copy == c.holder.Copy })
-	}
-	isTakeover := len(e.InSync) == 0 // no entry says which copies were in sync
-	if isTakeover || best.report.Epoch > e.Epoch || wasInSync(best) || slices.ContainsFunc(others, wasInSync) {
+	best, others, why := p.newestCopy(vol)
+	wasInSync := func(c reportedCopy) bool { return hasCopyID(e.InSync, c.holder.Copy) } // its node may have a new id
+	switch {
+	case why != "" || best.report == nil:
+		return ""
+	case best.report.Epoch > e.Epoch: // a lost decision may have put it in sync
+		return ""
+	case wasInSync(best) || slices.ContainsFunc(others, wasInSync):
 		return ""
 	}
 	return best.holder.Node
@@ -263,20 +290,26 @@ func (vol *Volume) awaitsSwitch(c reportedCopy) bool {
 
 // outranks reports whether a volume should continue with the copy older, although the copy newer has entered a later
 // epoch. That can be right, because a host that was restored from a snapshot enters epochs with a log that lacks
-// acknowledged writes (rule R25). older must be longer, of the same generation, and not overruled by an operator. If
-// the last records of both are of one epoch, older continues newer's log, and wins. If older's last record is of a
-// later epoch, it wins only if it has committed more bytes than newer has in all.
+// acknowledged writes (rule R25).
 func outranks(older, newer *volume.CopyReport) bool {
-	if older.Generation != newer.Generation || older.Epoch.Overruled(newer.Epoch) || older.Size <= newer.Size {
+	isLonger := older.Generation == newer.Generation && older.Size > newer.Size
+	isOverruled := older.Epoch.Overruled(newer.Epoch) // by an operator
+	if !isLonger || isOverruled {
 		return false
 	}
-	onlyShards := !hasPrefix(older)
-	if onlyShards && (hasPrefix(newer) || !isSameEncoding(older.Shards, newer.Shards)) {
-		// the other shards of its encoding may be gone
-		return false
+	if onlyShards := !hasPrefix(older); onlyShards {
+		newerHasSameShards := !hasPrefix(newer) && isSameEncoding(older.Shards, newer.Shards)
+		if !newerHasSameShards { // the other shards of older's encoding may be gone
+			return false
+		}
 	}
-	olderWrote, newerWrote := epochOfLastRecord(older), epochOfLastRecord(newer)
-	return olderWrote == newerWrote || olderWrote > newerWrote && older.Committed > newer.Size
+	switch olderWrote, newerWrote := epochOfLastRecord(older), epochOfLastRecord(newer); {
+	case olderWrote == newerWrote: // older continues the log of newer
+		return true
+	case olderWrote > newerWrote:
+		return older.Committed > newer.Size
+	}
+	return false
 }
 
 func epochOfLastRecord(r *volume.CopyReport) volume.Epoch { return cmp.Or(r.WrittenIn, r.Epoch) }
@@ -298,48 +331,70 @@ type UnsureStatus struct {
 // one waits for. That volume also decides which one remedy is offered: declare nodes lost (Without), forget volumes
 // (Forget), promote a copy (Incomplete), or deal with one that has missed a compaction (Behind). Without and Forget
 // cover all waiting volumes.
-func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
+func UnsureVolumes(v View, settings Settings) (status UnsureStatus) {
 	p := newPlanner(v, settings)
-	var allBlockers []volume.NodeID
-	var forget []volume.ID
-	var firstWaiting volume.ID
-	var firstWaitsForNodes, firstHasNoCopy bool
+	var waiting []unsureWait
 	for vol := range v.eachVolume {
 		if !vol.Entry.Unsure {
 			continue
 		}
-		w.Count++
-		_, _, why := p.copyToContinue(vol)
-		if why == "" {
-			continue
-		}
-		copies := p.copiesNewestFirst(vol)
-		blockers := p.nodesWaitedFor(copies)
-		forgettable := len(blockers) == 0 && p.whyNotForgettable(vol) == ""
-		if w.Why == "" {
-			firstWaiting, w.Why, w.IncompleteOn = vol.Entry.Volume, why, p.nodeToPromote(vol)
-			firstWaitsForNodes = len(blockers) > 0
-			firstHasNoCopy = forgettable || len(copies) == 0
-		}
-		allBlockers = append(allBlockers, blockers...)
-		if forgettable {
-			forget = append(forget, vol.Entry.Volume)
+		status.Count++
+		if _, _, why := p.copyToContinue(vol); why != "" {
+			waiting = append(waiting, p.unsureWaitOf(vol, why))
 		}
 	}
+	if len(waiting) == 0 {
+		return status
+	}
+	first := waiting[0]
+	status.Why, status.IncompleteOn = first.why, p.nodeToPromote(first.vol)
 	switch {
 	case len(p.awaited) > 0 && len(p.unreported) == 0:
 		// no remedy: a node that is up is about to report, which may change everything
-	case w.IncompleteOn != "":
-		w.Incomplete = firstWaiting
-	case firstWaitsForNodes:
-		slices.Sort(allBlockers)
-		w.Without = slices.Compact(allBlockers)
-	case firstHasNoCopy:
-		w.Forget = forget
+	case status.IncompleteOn != "":
+		status.Incomplete = first.vol.Entry.Volume
+	case len(first.nodes) > 0:
+		status.Without = nodesOfWaits(waiting)
+	case first.isForgettable || first.hasNoCopy:
+		status.Forget = forgettableVolumes(waiting)
 	default:
-		w.Behind = firstWaiting
+		status.Behind = first.vol.Entry.Volume
 	}
+	return status
+}
+
+// unsureWait describes one unsure volume that waits.
+type unsureWait struct {
+	vol           *Volume
+	why           string
+	nodes         []volume.NodeID // that it waits for
+	hasNoCopy     bool
+	isForgettable bool // it waits for no node, and Forget accepts it
+}
+
+func (p *planner) unsureWaitOf(vol *Volume, why string) unsureWait {
+	copies := p.copiesNewestFirst(vol)
+	w := unsureWait{vol: vol, why: why, nodes: p.nodesWaitedFor(copies), hasNoCopy: len(copies) == 0}
+	w.isForgettable = len(w.nodes) == 0 && p.whyNotForgettable(vol) == ""
 	return w
+}
+
+// nodesOfWaits lists the nodes that any of the volumes waits for, sorted and each once.
+func nodesOfWaits(waiting []unsureWait) (nodes []volume.NodeID) {
+	for _, w := range waiting {
+		nodes = append(nodes, w.nodes...)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+func forgettableVolumes(waiting []unsureWait) (ids []volume.ID) {
+	for _, w := range waiting {
+		if w.isForgettable {
+			ids = append(ids, w.vol.Entry.Volume)
+		}
+	}
+	return ids
 }
 
 // nodesWaitedFor lists the nodes that an unsure volume with these copies waits for, some perhaps twice.
