@@ -24,37 +24,57 @@ type shardLayout struct {
 // Values for the extraHosts of survivesLosses.
 const noExtraHost, oneExtraHost = 0, 1
 
-// chooseShardLayout chooses how many shards a volume gets and on which nodes, or says why there is no layout.
-// It takes the first scheme that saves space and that placeShards can place. A later scheme takes more space for good,
-// so it waits if the first lacks only room that other work may free.
+// chooseShardLayout chooses how many shards a volume gets and on which nodes, or says why there is no layout. It takes
+// the first scheme that saves space and that placeShards can place. A later scheme takes more space for good. So the
+// volume waits if a scheme lacks only room that other work may free.
 func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayout, blocker noConversion) {
-	e, size := vol.Entry, vol.reportFrom(vol.Entry.Primary).Committed
-	rooms, unlimited := map[*candidate]shardRoom{}, map[*candidate]shardRoom{}
-	for _, s := range p.all {
-		isEligible := volume.HasNode(e.InSync, s.ID) || s.acceptsCopies() && p.suitsShards(s, e)
-		if room, ok := p.shardRoomOn(s, vol, code); ok && isEligible {
-			rooms[s], unlimited[s] = room, shardRoom{now: math.MaxInt64}
-		}
-	}
-	why, wider := "it is so small that shards would not save space", ""
+	size, rooms := vol.reportFrom(vol.Entry.Primary).Committed, p.shardRoomsFor(vol, code)
+	why := "it is so small that shards would not save space"
+	lackedRoom := "" // the last scheme that has lacked nothing else
 	for _, scheme := range code.shardSchemes() {
-		if !scheme.savesSpace(e, size) {
+		if !scheme.savesSpace(vol.Entry, size) {
 			continue
 		}
 		l, why = p.placeShards(scheme, vol, rooms)
 		if why == "" {
-			l.insteadOf = wider
+			l.insteadOf = lackedRoom
 			return l, noConversion{}
 		}
-		if _, whyNever := p.placeShards(scheme, vol, unlimited); whyNever != "" {
+		if !p.wouldFitWithRoom(scheme, vol, rooms) {
 			continue
 		}
 		if code.AwaitsRoom {
 			return shardLayout{}, noConversion{why: "it waits for the room that other volumes are freeing", passing: true}
 		}
-		wider = fmt.Sprintf("%d+%d", scheme.data, scheme.parity)
+		lackedRoom = fmt.Sprintf("%d+%d", scheme.data, scheme.parity)
 	}
 	return shardLayout{}, noConversion{why: why, tooFewNodes: true}
+}
+
+// shardRoomsFor returns the room on each node that is eligible for shards of vol.
+func (p *planner) shardRoomsFor(vol *Volume, code CodeSettings) map[*candidate]shardRoom {
+	rooms := map[*candidate]shardRoom{}
+	for _, s := range p.all {
+		isHolder := volume.HasNode(vol.Entry.InSync, s.ID)
+		mayJoin := s.acceptsCopies() && p.suitsShards(s, vol.Entry)
+		if !isHolder && !mayJoin {
+			continue
+		}
+		if room, hasDir := p.shardRoomOn(s, vol, code); hasDir {
+			rooms[s] = room
+		}
+	}
+	return rooms
+}
+
+// wouldFitWithRoom reports whether the shards of a scheme could be placed if the nodes in rooms had unlimited room.
+func (p *planner) wouldFitWithRoom(scheme shardLayout, vol *Volume, rooms map[*candidate]shardRoom) bool {
+	unlimited := map[*candidate]shardRoom{}
+	for s := range rooms {
+		unlimited[s] = shardRoom{now: math.MaxInt64}
+	}
+	_, why := p.placeShards(scheme, vol, unlimited)
+	return why == ""
 }
 
 // shardSchemes lists the numbers of shards to try, the widest first.
@@ -76,7 +96,9 @@ func (l shardLayout) shardLength(size int64) int64 {
 }
 
 func (l shardLayout) savesSpace(e *volume.Entry, size int64) bool {
-	return l.shardLength(size)*int64(l.data+l.parity) < size*int64(e.Spec.Placement.Copies())
+	inShards := l.shardLength(size) * int64(l.data+l.parity)
+	inCopies := size * int64(e.Spec.Placement.Copies())
+	return inShards < inCopies
 }
 
 // placeShards chooses the nodes for the shards of vol, or says why it cannot. l brings only the numbers of shards and
@@ -89,41 +111,33 @@ func (l shardLayout) savesSpace(e *volume.Entry, size int64) bool {
 func (p *planner) placeShards(
 	l shardLayout, vol *Volume, rooms map[*candidate]shardRoom,
 ) (best shardLayout, why string) {
-	e, isPressed := vol.Entry, p.isPressed(vol)
-	shardLength := l.shardLength(vol.reportFrom(e.Primary).Committed)
-	for _, h := range e.InSync {
+	placement, isPressed := vol.Entry.Spec.Placement, p.isPressed(vol)
+	shardLength := l.shardLength(vol.reportFrom(vol.Entry.Primary).Committed)
+	for _, h := range vol.Entry.InSync {
 		l.nodes = append(l.nodes, p.byID[h.Node])
 	}
 	isNoChoice := func(s *candidate) bool { return slices.Contains(l.nodes, s) || rooms[s].now < shardLength }
 	others := slices.DeleteFunc(slices.Clone(p.all), isNoChoice)
 	eligibleButFull := len(rooms) - len(l.nodes) - len(others)
-	withoutRoom := describeWithoutRoom(eligibleButFull)
-	betterNext := func(a, b *candidate) int {
-		roomier := 0
-		if isPressed {
-			roomier = cmp.Compare(rooms[b].later, rooms[a].later)
-		}
-		emptierRack := cmp.Compare(l.nodesInRack(a), l.nodesInRack(b))
-		return cmp.Or(emptierRack, roomier, cmp.Compare(a.copies, b.copies), breakTie(e.Volume, a.ID, b.ID))
-	}
 	for {
-		l.distribute(e.Spec.Placement, rooms, shardLength)
-		survivesExtra := l.survivesLosses(e.Spec.Placement, oneExtraHost)
-		switch tooFull := l.findTooFull(rooms, shardLength); {
-		case !l.survivesLosses(e.Spec.Placement, noExtraHost):
-			why = l.whyTooFewNodes(e.Spec.Placement, p) + withoutRoom
-		case tooFull >= 0:
-			shards := volume.Count(bits.OnesCount32(l.parts[tooFull]), "shard")
-			why = fmt.Sprintf("node %s has too little free space for %s of %d bytes", l.nodes[tooFull].ID, shards, shardLength)
-		case best.nodes != nil && slices.Contains(l.parts, 0): // a node got no shard, so the earlier layout stays
-		case best.nodes == nil || survivesExtra || isPressed: // the first valid layout, or a better one
+		l.distribute(placement, rooms, shardLength)
+		if l.survivesLosses(placement, noExtraHost) {
+			why = l.whyTooFull(rooms, shardLength)
+		} else {
+			why = l.whyTooFewNodes(placement, p) + describeWithoutRoom(eligibleButFull)
+		}
+		survivesExtra := l.survivesLosses(placement, oneExtraHost)
+		usesAllNodes := !slices.Contains(l.parts, 0)
+		beatsEarlier := usesAllNodes && (survivesExtra || isPressed)
+		if isValid := why == ""; isValid && (best.nodes == nil || beatsEarlier) {
 			best = shardLayout{data: l.data, parity: l.parity, nodes: slices.Clone(l.nodes), parts: l.parts}
 		}
+		isGoodEnough := best.nodes != nil && survivesExtra
 		cannotGrow := len(others) == 0 || len(l.nodes) == l.data+l.parity // each node needs a shard
-		if cannotGrow || best.nodes != nil && survivesExtra {
+		if isGoodEnough || cannotGrow {
 			break
 		}
-		next := slices.MinFunc(others, betterNext)
+		next := l.chooseNextNode(others, vol.Entry.Volume, rooms, isPressed)
 		l.nodes = append(l.nodes, next)
 		others = slices.DeleteFunc(others, func(s *candidate) bool { return s == next })
 	}
@@ -131,6 +145,20 @@ func (p *planner) placeShards(
 		return best, why
 	}
 	return best, ""
+}
+
+// chooseNextNode chooses a further node for the shards of the volume id. It prefers the rack with the fewest nodes of
+// l, then the most room if the volume is on a pressed disk, and then the fewest copies.
+func (l *shardLayout) chooseNextNode(
+	among []*candidate, id volume.ID, rooms map[*candidate]shardRoom, isPressed bool,
+) *candidate {
+	return slices.MinFunc(among, func(a, b *candidate) int {
+		byRack, byRoom := cmp.Compare(l.nodesInRack(a), l.nodesInRack(b)), 0
+		if isPressed {
+			byRoom = cmp.Compare(rooms[b].later, rooms[a].later)
+		}
+		return cmp.Or(byRack, byRoom, cmp.Compare(a.copies, b.copies), breakTie(id, a.ID, b.ID))
+	})
 }
 
 // describeWithoutRoom returns what follows whyTooFewNodes if so many nodes lack only the room.
@@ -141,23 +169,24 @@ func describeWithoutRoom(nodes int) string {
 	return fmt.Sprintf(", and %d more %s no room for a shard", nodes, volume.Agree(nodes, "has", "have"))
 }
 
-// findTooFull returns the index of a node whose shards do not fit, or -1.
-func (l *shardLayout) findTooFull(rooms map[*candidate]shardRoom, shardLength int64) int {
+// whyTooFull names the first node whose shards do not fit; "" if all fit.
+func (l *shardLayout) whyTooFull(rooms map[*candidate]shardRoom, shardLength int64) string {
 	for i, s := range l.nodes {
-		if rooms[s].now < int64(bits.OnesCount32(l.parts[i]))*shardLength {
-			return i
+		if shards := bits.OnesCount32(l.parts[i]); rooms[s].now < int64(shards)*shardLength {
+			return fmt.Sprintf("node %s has too little free space for %s of %d bytes",
+				s.ID, volume.Count(shards, "shard"), shardLength)
 		}
 	}
-	return -1
+	return ""
 }
 
-// mayHoldShards reports whether a new copy with shards of e may be on s. Shards stay where copies
-// would be: in the rack, in the data center, or anywhere, as the placement has it.
+// mayHoldShards reports whether s suits the shards of e, and has a free slot for a new copy with them.
 func (p *planner) mayHoldShards(s *candidate, e *volume.Entry) bool {
 	return s.hasFreeSlot(p.diskTypeOf(s, e)) && p.suitsShards(s, e)
 }
 
-// suitsShards is mayHoldShards, whatever the state of the node's disks.
+// suitsShards reports whether shards of e may be on s, whatever the state of its disks. Shards stay where copies would
+// be: in the primary's rack, in its data center, or anywhere, as the placement has it.
 func (p *planner) suitsShards(s *candidate, e *volume.Entry) bool {
 	if !s.SupportsShards || !s.mayHold(e.Spec) {
 		return false
@@ -180,7 +209,9 @@ func (p *planner) suitsShards(s *candidate, e *volume.Entry) bool {
 // not known counts as having them.
 func (s *candidate) hasFreeBytes(disk volume.DiskType, size int64) bool {
 	return slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool {
-		return d.Disk == disk && d.Fenced == "" && !d.Missing && (d.AllB == 0 || d.FreeB > uint64(size))
+		works := d.Fenced == "" && !d.Missing
+		hasRoom := d.AllB == 0 || d.FreeB > uint64(size)
+		return d.Disk == disk && works && hasRoom
 	})
 }
 
@@ -193,52 +224,53 @@ func (l *shardLayout) nodesInRack(s *candidate) (n int) {
 	return n
 }
 
-// distribute gives each shard to the node with the fewest shards. If data centers or racks may be
-// lost, it chooses those with the fewest shards first. Of equal nodes that have a shard already, the roomiest gets
-// another.
+// distribute sets l.parts. It gives each shard in turn to the node with the fewest shards. If placement p is to survive
+// the loss of data centers or racks, those with the fewest shards come first. Among equal nodes that have a shard
+// already, one with room for another comes first, and then the roomiest.
 func (l *shardLayout) distribute(p volume.Placement, rooms map[*candidate]shardRoom, shardLength int64) {
 	otherDCs, otherRacks, _ := p.Digits()
-	l.parts = make([]uint32, len(l.nodes))
-	dcs, racks := map[string]int{}, map[zone]int{}
+	inDC, inRack, onNode := map[string]int{}, map[zone]int{}, make([]int, len(l.nodes)) // shards so far
 	compare := func(i, j int) int {
-		a, b, has := l.nodes[i], l.nodes[j], bits.OnesCount32(l.parts[i])
+		a, b := l.nodes[i], l.nodes[j]
 		byDC, byRack, byRoom := 0, 0, 0
 		if otherDCs > 0 {
-			byDC = cmp.Compare(dcs[a.DataCenter], dcs[b.DataCenter])
+			byDC = cmp.Compare(inDC[a.DataCenter], inDC[b.DataCenter])
 		}
 		if otherDCs+otherRacks > 0 {
-			byRack = cmp.Compare(racks[a.zone()], racks[b.zone()])
+			byRack = cmp.Compare(inRack[a.zone()], inRack[b.zone()])
 		}
-		if needs := int64(has+1) * shardLength; has > 0 {
-			fitsFirst := falseFirst(rooms[a].now < needs, rooms[b].now < needs)
+		if onNode[i] > 0 { // byRoom counts only if j has as many
+			needs := int64(onNode[i]+1) * shardLength
+			fitsFirst := trueFirst(rooms[a].now >= needs, rooms[b].now >= needs)
 			byRoom = cmp.Or(fitsFirst, cmp.Compare(rooms[b].later, rooms[a].later))
 		}
-		return cmp.Or(byDC, byRack, cmp.Compare(has, bits.OnesCount32(l.parts[j])), byRoom)
+		return cmp.Or(byDC, byRack, cmp.Compare(onNode[i], onNode[j]), byRoom)
 	}
-	for shard := range l.data + l.parity {
+	for range l.data + l.parity {
 		best := 0
 		for i := range l.nodes {
 			if compare(i, best) < 0 {
 				best = i
 			}
 		}
-		l.parts[best] |= 1 << shard
-		dcs[l.nodes[best].DataCenter]++
-		racks[l.nodes[best].zone()]++
+		onNode[best]++
+		inDC[l.nodes[best].DataCenter]++
+		inRack[l.nodes[best].zone()]++
 	}
-	l.renumber()
+	l.dealShards(onNode)
 }
 
-// renumber deals the shards out anew, round by round, so that each node keeps its count. The parity shards come first,
-// and so go to the whole copies. Those read the volume in any case, while a node that fetches a parity shard makes its
-// source read all of it again.
-func (l *shardLayout) renumber() {
-	old, shards := slices.Clone(l.parts), l.data+l.parity
-	clear(l.parts)
+// dealShards sets l.parts, so that each node has as many shards as counts says. It deals them like cards, one to each
+// node in a round. The parity shards come first, and so go to the first nodes, which have whole copies. Those read the
+// volume in any case, while a node that fetches a parity shard makes its source read all of it again.
+func (l *shardLayout) dealShards(counts []int) {
+	l.parts = make([]uint32, len(counts))
+	shards, firstParityShard := l.data+l.parity, l.data
 	for round, dealt := 0, 0; dealt < shards; round++ {
-		for i := range l.parts {
-			if bits.OnesCount32(old[i]) > round {
-				l.parts[i] |= 1 << ((l.data + dealt) % shards)
+		for i, count := range counts {
+			if count > round {
+				shard := (firstParityShard + dealt) % shards
+				l.parts[i] |= 1 << shard
 				dealt++
 			}
 		}
@@ -268,37 +300,52 @@ func (l *shardLayout) survivesLosses(p volume.Placement, extraHosts int) bool {
 		worstCaseLoss(hosts, lostHosts+extraHosts) <= l.parity
 }
 
-// resolveDuplicates assigns each shard that several nodes have to only one of them, so that the layout
-// survives the losses that placement p requires. It reports whether it found such an assignment, which it
-// leaves in l.parts. It searches by backtracking, nodes with the fewest shards first, and gives up after 200
-// assignments.
+// maxDuplicateTries bounds the complete assignments of shards that resolveDuplicates checks.
+const maxDuplicateTries = 200
+
+// resolveDuplicates assigns each shard that several nodes have to only one of them, so that the layout survives the
+// losses that placement p requires. It reports whether it found such an assignment, which it leaves in l.parts.
 func (l *shardLayout) resolveDuplicates(p volume.Placement) bool {
-	tries := 200
-	var resolveFrom func(shard int) bool
-	resolveFrom = func(shard int) bool {
-		if shard == l.data+l.parity {
-			tries--
-			return l.survivesLosses(p, noExtraHost)
-		}
-		bit, before := uint32(1)<<shard, slices.Clone(l.parts)
-		owners := ownersOf(bit, before)
-		if len(owners) < 2 {
-			return resolveFrom(shard + 1)
-		}
-		for _, owner := range owners {
-			for _, i := range owners {
-				if i != owner {
-					l.parts[i] &^= bit
-				}
-			}
-			if resolveFrom(shard+1) || tries <= 0 {
-				return tries > 0
-			}
-			copy(l.parts, before)
-		}
-		return false
+	search := duplicateSearch{layout: l, placement: p, triesLeft: maxDuplicateTries}
+	return search.resolveFrom(0)
+}
+
+// duplicateSearch is the state of resolveDuplicates, which searches by backtracking.
+type duplicateSearch struct {
+	layout    *shardLayout
+	placement volume.Placement
+	triesLeft int
+}
+
+// resolveFrom leaves this shard and all later ones to one node each, and reports whether the layout then survives
+// enough losses. For each shard it tries the nodes with the fewest shards first. It fails once the tries are used up.
+func (s *duplicateSearch) resolveFrom(shard int) bool {
+	l := s.layout
+	if allAreAssigned := shard == l.data+l.parity; allAreAssigned {
+		s.triesLeft--
+		return l.survivesLosses(s.placement, noExtraHost)
 	}
-	return resolveFrom(0)
+	bit, before := uint32(1)<<shard, slices.Clone(l.parts)
+	owners := ownersOf(bit, before)
+	if len(owners) < 2 {
+		return s.resolveFrom(shard + 1)
+	}
+	for _, keeper := range owners {
+		for _, i := range owners {
+			if i != keeper {
+				l.parts[i] &^= bit
+			}
+		}
+		survives := s.resolveFrom(shard + 1)
+		if s.triesLeft <= 0 {
+			return false
+		}
+		if survives {
+			return true
+		}
+		copy(l.parts, before)
+	}
+	return false
 }
 
 // ownersOf returns the indexes of the parts that have a shard, those with the fewest shards first.
@@ -321,17 +368,21 @@ func worstCaseLoss[K comparable](shards map[K]int, n int) (lost int) {
 	return lost
 }
 
-// nodesNeeded returns on how many nodes the shards survive the losses that placement p requires. If it is more than
-// there are shards, no number will do.
+// nodesNeeded returns the fewest nodes on which the shards survive the losses that placement p requires. A result above
+// the number of shards means that no number of nodes will do.
 func (l shardLayout) nodesNeeded(p volume.Placement) int {
-	all, lost := l.data+l.parity, p.Copies()-1
-	need := 2*lost + 1 // a majority must be left, for deletions to go on (rule R20)
-	// With the shards spread evenly over n nodes, this many are on the fullest nodes that may be lost.
-	lostShards := func(n int) int { return lost*(all/n) + min(lost, all%n) }
-	for need <= all && lostShards(need) > l.parity {
-		need++
+	shards, lostNodes := l.data+l.parity, p.Copies()-1
+	nodes := 2*lostNodes + 1 // a majority must be left, for deletions to go on (rule R20)
+	for nodes <= shards && shardsOnFullest(lostNodes, nodes, shards) > l.parity {
+		nodes++
 	}
-	return need
+	return nodes
+}
+
+// shardsOnFullest returns how many shards the n fullest nodes have, if the shards are spread evenly over all nodes.
+func shardsOnFullest(n, nodes, shards int) int {
+	onEveryNode, nodesWithOneMore := shards/nodes, shards%nodes
+	return n*onEveryNode + min(n, nodesWithOneMore)
 }
 
 // whyTooFewNodes explains why the shards of l do not survive the losses that placement p

@@ -65,8 +65,9 @@ func (d *draft) demoteBadCopies() {
 	}
 	// A bad joining copy leaves the entry if its node has another copy in sync, which still holds the shards.
 	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
-		old, inSync, _ := d.next.Holder(h.Node)
-		if !inSync || old == h || !d.vol.isBad(h) {
+		old, oldIsInSync, _ := d.next.Holder(h.Node)
+		isReplacement := oldIsInSync && old != h
+		if !isReplacement || !d.vol.isBad(h) {
 			return false
 		}
 		d.addReason("the replacement for the copy on node %s is %s", h.Node, d.vol.describeBad(h))
@@ -97,22 +98,20 @@ func (d *draft) applyReplicationToShards() {
 				d.next.Spec.Placement)
 			return
 		}
-		if canSpread := d.spreadShards(); canSpread {
+		if added, shards := d.planSpread(); added != nil {
+			d.spreadShards(added, shards)
 			return
 		}
 	}
 	d.beginDecoding(fmt.Sprintf("its replication is being changed to %s", d.next.Spec.Placement))
 }
 
-// spreadShards carries out planSpread, and reports whether the nodes allow that. It changes nothing yet while the
-// volume lacks shards, or a new node cannot begin.
-func (d *draft) spreadShards() (canSpread bool) {
-	added, shards := d.planSpread()
-	if added == nil {
-		return false
-	}
-	if !d.shardsNeedNothing(d.vol) || !hasEachShardOnce(d.vol.Entry) || slices.ContainsFunc(added, d.cannotBeginShard) {
-		return true
+// spreadShards adds a joining copy on each of the added nodes, with the shard of the same index, and so ends the change
+// of the replication. It changes nothing yet while the volume has other work, or one of the nodes cannot begin.
+func (d *draft) spreadShards(added []*candidate, shards []uint32) {
+	isSettled := d.shardsNeedNothing(d.vol) && hasEachShardOnce(d.vol.Entry)
+	if !isSettled || slices.ContainsFunc(added, d.cannotBeginShard) {
+		return
 	}
 	for i, s := range added {
 		d.addJoining(volume.Holder{Node: s.ID}, s, d.vol.shardLength())
@@ -121,41 +120,45 @@ func (d *draft) spreadShards() (canSpread bool) {
 	d.next.Before = nil
 	d.addReason("its shards are spread over %d nodes, for replication %s",
 		len(d.next.InSync)+len(d.next.Joining), d.next.Spec.Placement)
-	return true
 }
 
-// planSpread chooses nodes that each take one shard of a holder with several, until the shards survive what the new
-// placement asks for. It returns none if there are too few. Nodes that are down count. So do those without room,
-// because whole copies of all volumes would fill the other nodes too.
+// planSpread chooses further nodes, each to take one shard from the holder with the most, until the shards survive what
+// the new placement asks for. It returns these nodes and their shards, or nil if there are too few. It also chooses
+// nodes that are down or lack room, because whole copies of all volumes would fill the other nodes too.
 func (d *draft) planSpread() (added []*candidate, shards []uint32) {
 	holders, parts := d.holdersAndParts()
 	l, _ := d.layoutOf(holders, parts)
-	held := len(l.nodes)
+	present := len(l.nodes)
 	others := d.nodesToSpreadTo(holders)
-	for ; !l.survivesLosses(d.next.Spec.Placement, noExtraHost); others = others[1:] {
-		order := fewestShardsFirst(l.parts)
-		if len(others) == 0 || held == 0 {
+	for !l.survivesLosses(d.next.Spec.Placement, noExtraHost) {
+		if len(others) == 0 || present == 0 {
 			return nil, nil
 		}
+		order := fewestShardsFirst(l.parts)
 		fullest := order[len(order)-1]
-		if bits.OnesCount32(l.parts[fullest]) < 2 {
+		if bits.OnesCount32(l.parts[fullest]) < 2 { // no node has a shard to spare
 			return nil, nil
 		}
 		shard := lowestShard(l.parts[fullest])
 		l.parts[fullest] &^= shard
 		l.nodes, l.parts = append(l.nodes, others[0]), append(l.parts, shard)
+		others = others[1:]
 	}
-	return l.nodes[held:], l.parts[held:]
+	return l.nodes[present:], l.parts[present:]
 }
 
 // nodesToSpreadTo lists the nodes besides the holders that may take a shard, now or later, the best first.
 func (d *draft) nodesToSpreadTo(holders []volume.Holder) []*candidate {
-	mayReturn := func(s *candidate) bool { return !s.Ready && s.isStaying() }
-	others := slices.DeleteFunc(slices.Clone(d.all), func(s *candidate) bool {
-		isFull := slices.ContainsFunc(s.Disks, func(r volume.DiskReport) bool { return r.Full })
-		isEligible := d.mayHoldShards(s, &d.next) || isFull && s.isStaying() && d.suitsShards(s, &d.next)
-		return volume.HasNode(holders, s.ID) || !isEligible && !mayReturn(s)
-	})
+	var others []*candidate
+	for _, s := range d.all {
+		if volume.HasNode(holders, s.ID) {
+			continue
+		}
+		lacksOnlyRoom := s.hasFullDir() && s.isStaying() && d.suitsShards(s, &d.next)
+		if d.mayHoldShards(s, &d.next) || lacksOnlyRoom || s.mayBecomeReady() {
+			others = append(others, s)
+		}
+	}
 	slices.SortStableFunc(others, func(a, b *candidate) int {
 		return cmp.Or(
 			falseFirst(d.cannotBeginShard(a), d.cannotBeginShard(b)),
@@ -176,8 +179,8 @@ func (d *draft) cannotBeginShard(s *candidate) bool {
 	awaitsDrop := func(o Stray) bool {
 		return o.Node == s.ID && !o.Report.IsForeign() && o.Report.State == volume.CopyHealthy
 	}
-	return !d.mayHoldShards(s, &d.next) || !d.fitsRebuild(s, d.vol.shardLength()) || d.isBusy(s) ||
-		slices.ContainsFunc(d.strays[d.next.Volume], awaitsDrop)
+	hasPlace := d.mayHoldShards(s, &d.next) && d.fitsRebuild(s, d.vol.shardLength())
+	return !hasPlace || d.isBusy(s) || slices.ContainsFunc(d.strays[d.next.Volume], awaitsDrop)
 }
 
 // exactReport returns the report on exactly copy h, or nil if there is none.
@@ -191,7 +194,8 @@ func (vol *Volume) exactReport(h volume.Holder) *volume.CopyReport {
 // confirmedShards returns the shards that h certainly has: it is live and in sync, and reports them.
 func (d *draft) confirmedShards(h volume.Holder) uint32 {
 	c, r := d.vol.Entry.Coding, d.vol.exactReport(h)
-	if r == nil || !d.isLive(h) || !slices.Contains(d.vol.Entry.InSync, h) || !areShardsOf(c, r.Shards) {
+	isLiveAndInSync := d.isLive(h) && slices.Contains(d.vol.Entry.InSync, h)
+	if r == nil || !isLiveAndInSync || !areShardsOf(c, r.Shards) {
 		return 0
 	}
 	return r.Shards.Here
@@ -207,13 +211,16 @@ func (d *draft) partNeedsReplacement(h volume.Holder) bool {
 	return d.vol.isBad(h) || d.isOverdue(h) || d.isLeaving(d.vol, h)
 }
 
-// lostShards returns the shards that h was given, has lost, and cannot make again by itself (rule R22). While
-// the shards are first being made, a copy that still has the whole volume can, so it has lost none.
+// lostShards returns the shards that h was given, has lost, and cannot make again by itself (rule R22).
 func (d *draft) lostShards(h volume.Holder) uint32 {
-	if r := d.vol.exactReport(h); r != nil && (d.next.Coding.Stage != volume.CodingBegun || r.Whole == 0) {
-		return r.Shards.Lost & d.next.Coding.Shards(h.Copy)
+	r := d.vol.exactReport(h)
+	if r == nil {
+		return 0
 	}
-	return 0
+	if canMakeThemAgain := d.next.Coding.Stage == volume.CodingBegun && r.Whole > 0; canMakeThemAgain {
+		return 0
+	}
+	return r.Shards.Lost & d.next.Coding.Shards(h.Copy)
 }
 
 // holdersAndParts returns the holders, those in sync first, and the shards of each.
@@ -256,24 +263,29 @@ func (d *draft) dropRedundantHolder() {
 		if hasUniqueShards || !d.survives(holders, partsAfter) {
 			continue
 		}
-		successor, hasSuccessor := d.choosePrimary(d.next.InSync, h.Node)
-		switch {
-		case h.Node == d.next.Primary && (d.isLeaving(d.vol, h) || !hasSuccessor):
-			// if it is leaving, its node hands over first
+		if h.Node != d.next.Primary {
+			d.addReason("%s", d.whyRedundant(h))
+			d.setParts(holders, partsAfter)
+			return
+		}
+		if d.isLeaving(d.vol, h) { // a leaving primary hands over by itself
 			continue
-		case h.Node == d.next.Primary:
+		}
+		if successor, ok := d.choosePrimary(d.next.InSync, h.Node); ok {
 			d.addReason("the primary on node %s is no longer needed; node %s is in sync", h.Node, successor.Node)
 			d.makePrimary(successor)
 			return
-		case d.partNeedsReplacement(h):
-			d.addReason("%s, and other nodes have its shards", d.whyShardsMove(h))
-		default:
-			d.addReason("node %s is no longer needed", h.Node)
 		}
-		d.setParts(holders, partsAfter)
-		return
 	}
 	d.dropDuplicateShards(holders, parts, confirmed)
+}
+
+// whyRedundant says why the holder h, whose shards other nodes have, leaves the entry.
+func (d *draft) whyRedundant(h volume.Holder) string {
+	if d.partNeedsReplacement(h) {
+		return d.whyShardsMove(h) + ", and other nodes have its shards"
+	}
+	return fmt.Sprintf("node %s is no longer needed", h.Node)
 }
 
 // confirmedParts returns for each holder the shards of its part that it reports; none if it must go.
@@ -298,32 +310,42 @@ func shardsOfOthers(parts []uint32, except int) (shards uint32) {
 
 // dropDuplicateShards leaves each shard that several copies have to only one of them, which completes the move of a
 // shard between holders. It changes nothing if a holder would be left empty, or too few losses survived. For each
-// holder, parts has the shards assigned to it, and confirmed those that it certainly has. parts is modified.
+// holder, parts has the shards assigned to it, and confirmed those that it certainly has.
 func (d *draft) dropDuplicateShards(holders []volume.Holder, parts, confirmed []uint32) {
-	layout, indexInLayout := d.layoutOf(holders, confirmed)
-	layout.resolveDuplicates(d.placementOfShards())
-	var all uint32 // the shards that any holder certainly has
-	for _, part := range confirmed {
-		all |= part
-	}
-	var why []string
+	surplus := d.surplusShards(holders, confirmed)
+	partsAfter := slices.Clone(parts)
+	var reasons []string
 	for i, h := range holders {
-		surplus := d.lostShards(h) & all // it has lost them, and another holder has them now
+		if dropped := surplus[i] & parts[i]; dropped != 0 && !d.partNeedsReplacement(h) {
+			partsAfter[i] &^= dropped
+			reasons = append(reasons, fmt.Sprintf("node %s drops the shards %v, which other nodes have",
+				h.Node, volume.ShardNumbers(dropped)))
+		}
+	}
+	leavesHolderEmpty := slices.Contains(partsAfter, 0) // removing a holder is up to dropRedundantHolder
+	if len(reasons) > 0 && !leavesHolderEmpty && d.survives(holders, partsAfter) {
+		d.reasons = append(d.reasons, reasons...)
+		d.setParts(holders, partsAfter)
+	}
+}
+
+// surplusShards returns for each holder the shards that it can leave to others. These are the duplicates that another
+// holder is to keep, and the shards that it has lost and another has. confirmed has what each holder certainly has.
+func (d *draft) surplusShards(holders []volume.Holder, confirmed []uint32) []uint32 {
+	resolved, indexInLayout := d.layoutOf(holders, confirmed)
+	resolved.resolveDuplicates(d.placementOfShards())
+	var confirmedAnywhere uint32
+	for _, part := range confirmed {
+		confirmedAnywhere |= part
+	}
+	surplus := make([]uint32, len(holders))
+	for i, h := range holders {
+		surplus[i] = d.lostShards(h) & confirmedAnywhere
 		if at := indexInLayout[i]; at >= 0 {
-			surplus |= confirmed[i] &^ layout.parts[at] // the resolved layout leaves them to another holder
-		}
-		surplus &= parts[i]
-		if surplus != 0 && !d.partNeedsReplacement(h) {
-			parts[i] &^= surplus
-			why = append(why, fmt.Sprintf("node %s drops the shards %v, which other nodes have",
-				h.Node, volume.ShardNumbers(surplus)))
+			surplus[i] |= confirmed[i] &^ resolved.parts[at]
 		}
 	}
-	leavesHolderEmpty := slices.Contains(parts, 0) // removing a holder is up to dropRedundantHolder
-	if len(why) > 0 && !leavesHolderEmpty && d.survives(holders, parts) {
-		d.reasons = append(d.reasons, why...)
-		d.setParts(holders, parts)
-	}
+	return surplus
 }
 
 func (d *draft) whyShardsMove(h volume.Holder) string {
@@ -361,82 +383,91 @@ func (d *draft) unassignedShards() uint32 {
 }
 
 // reassignShards plans at most one change that gives a new holder to shards which no staying copy has. A copy stays
-// unless it is bad, is leaving, or has been down for long. Its shards then go to a new copy, or else to present
-// holders. Shards that a staying copy has lost go to present holders. A mere move whose target is gone is cancelled.
+// unless it is bad, is leaving, or has been down for long.
 func (d *draft) reassignShards() {
 	if d.next.Coding.Stage == volume.CodingPlain && d.chooseWholeCopies() != nil {
 		return // the volume is being decoded, and has enough copies for that
 	}
 	holders, parts := d.holdersAndParts()
 	retained := d.retainedShards()
-	// after the loop, those without any holder, as after a recovery of the masters
-	unassigned := d.next.Coding.All() &^ retained
 	for i, h := range holders {
-		switch unretained := parts[i] &^ retained; { // those of its shards that no staying copy has
-		case unretained == 0 && d.partNeedsReplacement(h) && !d.survivesWithout(h):
-			// Staying copies have all shards of h, but on too few nodes to survive a loss once h is gone.
-			d.addShardHolder(h, parts[i])
-		case unretained == 0: // all shards of h are safe
-		case d.merelyMoves(h):
-			isThis := func(l volume.Holder) bool { return l == h }
-			d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), isThis)
-			d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
-		case d.partNeedsReplacement(h):
-			d.addShardHolder(h, unretained)
-		default: // h stays, but has lost these shards
-			d.giveShardsToHolders(h, unretained)
-		}
-		unassigned &^= parts[i]
+		d.reassignShardsOf(h, parts[i], retained)
 		if d.hasChanged() {
 			return // the next change must be planned on the result of this one
 		}
 	}
-	if unassigned != 0 {
-		d.addShardHolder(noHolder, unassigned)
+	withoutHolder := d.next.Coding.All() // as after a recovery of the masters
+	for _, part := range parts {
+		withoutHolder &^= part
 	}
-	if bits.OnesCount32(unassigned) > 1 && !d.hasChanged() { // no node may have them all
-		d.addShardHolder(noHolder, lowestShard(unassigned))
+	if withoutHolder == 0 {
+		return
+	}
+	d.addShardHolder(noHolder, withoutHolder)
+	if !d.hasChanged() && bits.OnesCount32(withoutHolder) > 1 { // no node may take them all, but perhaps one of them
+		d.addShardHolder(noHolder, lowestShard(withoutHolder))
+	}
+}
+
+// reassignShardsOf looks for a new holder for those shards of h that need one. part has the shards of h, and retained
+// the shards of all copies that stay.
+func (d *draft) reassignShardsOf(h volume.Holder, part, retained uint32) {
+	switch endangered := part &^ retained; {
+	case endangered == 0:
+		// Staying copies have all shards of h, but perhaps on too few nodes to survive a loss once h is gone.
+		if d.partNeedsReplacement(h) && !d.survivesWithout(h) {
+			d.addShardHolder(h, part)
+		}
+	case d.merelyMoves(h): // the copy that was to take them is gone, so the move is cancelled
+		isThis := func(leaving volume.Holder) bool { return leaving == h }
+		d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), isThis)
+		d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
+	case d.partNeedsReplacement(h):
+		d.addShardHolder(h, endangered)
+	default: // h stays, but has lost these shards
+		d.giveShardsToHolders(h, endangered)
 	}
 }
 
 // merelyMoves reports whether h is leaving, and could as well stay.
 func (d *draft) merelyMoves(h volume.Holder) bool {
-	return slices.Contains(d.next.Leaving, h) && !d.beingDrained(d.vol, h) && !d.isOverdue(h) && !d.vol.isBad(h)
+	mustGo := d.beingDrained(d.vol, h) || d.isOverdue(h) || d.vol.isBad(h)
+	return slices.Contains(d.next.Leaving, h) && !mustGo
 }
 
 func (d *draft) survivesWithout(h volume.Holder) bool { return d.survives(d.partsWithout(h)) }
 
 // canDropBadCopy reports whether h is bad, and may leave the entry now. Other copies can still read shards from a bad
-// copy, so it stays while they may need to. A copy in state CopyFailed may leave if it has no shards, if another copy
-// has the whole volume, or if all others are alive and have their shards without damage that they cannot repair. Any
-// other bad copy may leave unless the volume has too few shards without it.
+// copy, so it stays while they may need to.
 func (d *draft) canDropBadCopy(h volume.Holder) bool {
-	if !d.vol.isBad(h) {
+	switch {
+	case !d.vol.isBad(h):
 		return false
-	}
-	own := d.vol.exactReport(h)
-	if own == nil || own.State != volume.CopyFailed {
+	case !d.vol.hasFailed(h): // it is lost, or differs from the primary's
 		return !d.shardsNeeded(h)
-	}
-	if own.Shards.Here == 0 { // it has failed, and has nothing to read
+	case d.vol.exactReport(h).Shards.Here == 0: // it has nothing to read
 		return true
 	}
-	othersComplete := true
-	for _, o := range d.nextHolders() {
-		r, part := d.vol.exactReport(o), d.next.Coding.Shards(o.Copy)
-		switch {
-		case o == h:
-		case r == nil || !d.isAlive(o):
-			othersComplete = false
-		case r.Whole > 0: // it has the whole volume
-			return true
-		case r.Unrepairable, r.Shards.Here&part != part: // its shards are damaged, or it lacks some
-			othersComplete = false
-		case !slices.Contains(d.next.InSync, o) && r.State != volume.CopyFailed: // it is still joining
-			othersComplete = false
-		}
+	others := slices.DeleteFunc(d.nextHolders(), func(other volume.Holder) bool { return other == h })
+	return slices.ContainsFunc(others, d.hasWholeVolume) || isTrueOfAll(others, d.hasItsShards)
+}
+
+// hasWholeVolume reports whether the node of h is up, and reports that copy as whole.
+func (d *draft) hasWholeVolume(h volume.Holder) bool {
+	r := d.vol.exactReport(h)
+	return r != nil && d.isAlive(h) && r.Whole > 0
+}
+
+// hasItsShards reports whether the node of h is up, and h needs nothing from other copies: it has all its shards, has
+// no damage that it cannot repair, and is not catching up.
+func (d *draft) hasItsShards(h volume.Holder) bool {
+	r := d.vol.exactReport(h)
+	if r == nil || !d.isAlive(h) {
+		return false
 	}
-	return othersComplete
+	lacking := d.next.Coding.Shards(h.Copy) &^ r.Shards.Here
+	isCatchingUp := !slices.Contains(d.next.InSync, h) && r.State != volume.CopyFailed
+	return lacking == 0 && !r.Unrepairable && !isCatchingUp
 }
 
 // addShardHolder adds a joining copy that takes over the given shards from h, which may be noHolder. The new copy is on
@@ -448,28 +479,32 @@ func (d *draft) addShardHolder(h volume.Holder, shards uint32) {
 	target, busy := d.chooseNodeForShards(h, shards)
 	// A node fits only if the volume then survives the loss of any one holder. If h's other shards are also at
 	// a second holder, too many may depend on that one. A new node that takes all shards of h relieves it.
-	if all := shards | d.next.Coding.Shards(h.Copy); target == nil && !busy && all != shards {
-		target, busy = d.chooseNodeForShards(h, all)
+	allOfH := shards | d.next.Coding.Shards(h.Copy)
+	if noneFits := target == nil && !busy; noneFits && allOfH != shards {
+		target, busy = d.chooseNodeForShards(h, allOfH)
 		if target != nil {
-			shards = all
+			shards = allOfH
 		}
 	}
-	// Failing that, h may move from a directory that is being drained to another one of its node. That is not
-	// done while shards are being made, because h may be the only copy to make them from.
-	mover, canMove := d.findMoveWithinNode(nil) // nil: no node is ruled out
-	if target == nil && !busy && canMove && mover == h && d.next.Coding.Stage == volume.CodingDone {
-		target = d.byID[h.Node]
-		d.next.Leaving = append(slices.Clip(d.next.Leaving), h)
-	}
 	switch {
-	case busy:
+	case busy: // a later round tries again
 	case target != nil:
 		d.joinWithShards(target, h, shards)
+	case d.canMoveShardsWithinNode(h):
+		d.next.Leaving = append(slices.Clip(d.next.Leaving), h)
+		d.joinWithShards(d.byID[h.Node], h, shards)
 	case d.next.Coding.Stage == volume.CodingBegun:
 		d.reverseEncoding(h)
 	default:
 		d.giveShardsToHolders(h, shards)
 	}
+}
+
+// canMoveShardsWithinNode reports whether h may move from a directory that is being drained to another one of its
+// node. It may not during a conversion: while shards are being made, h may be the only copy to make them from.
+func (d *draft) canMoveShardsWithinNode(h volume.Holder) bool {
+	mover, canMove := d.findMoveWithinNode(nil) // nil: no node is ruled out
+	return canMove && mover == h && isInShards(&d.next)
 }
 
 // reverseEncoding begins to decode the volume, because no node can make the shards of h in its place.
@@ -493,50 +528,60 @@ func (d *draft) joinWithShards(target *candidate, h volume.Holder, shards uint32
 		}
 	}
 	d.setParts(holders, parts)
-	d.addJoining(volume.Holder{Node: target.ID}, target, d.vol.shardLength()*int64(bits.OnesCount32(shards)))
+	d.addJoining(volume.Holder{Node: target.ID}, target, d.vol.bytesOfShards(shards))
 	d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: shards}) // for the new copy, which has no id yet
 }
 
-// chooseNodeForShards returns the node for a new copy that takes these shards in place of h; nil if there is none. The
-// node must have no holder of the volume, other than an h that can be dropped. It must have room, and the volume must
-// survive enough losses with it. busy means that nodes fit, but all are at their limit of joining copies.
+// chooseNodeForShards returns the node for a new copy that takes these shards in place of h; nil if there is none. busy
+// means that nodes fit, but all are at their limit of joining copies.
 func (d *draft) chooseNodeForShards(h volume.Holder, shards uint32) (best *candidate, busy bool) {
-	holders, parts := d.partsWithout(h)
-	shardLength := int64(0)
-	if r := d.vol.reportFrom(d.next.Primary); r != nil {
-		shardLength = r.Shards.Length
+	fitting := d.nodesForShards(h, shards)
+	if len(fitting) == 0 {
+		return nil, false
 	}
-	// h's own node comes first, unless h has failed there, as the next copy might. Then comes the node with the fewest
-	// copies.
+	idle := slices.DeleteFunc(fitting, d.isBusy)
+	if len(idle) == 0 {
+		return nil, true
+	}
+	// The node of h comes first, unless h has failed there, as the next copy might.
 	isFirstChoice := func(s *candidate) bool {
 		r := d.vol.reportFrom(s.ID)
-		return s.ID == h.Node && (r == nil || r.State != volume.CopyFailed)
+		hasFailedThere := r != nil && r.State == volume.CopyFailed
+		return s.ID == h.Node && !hasFailedThere
 	}
-	better := func(a, b *candidate) bool {
+	return slices.MinFunc(idle, func(a, b *candidate) int {
 		return cmp.Or(
-			falseFirst(!isFirstChoice(a), !isFirstChoice(b)),
+			trueFirst(isFirstChoice(a), isFirstChoice(b)),
 			cmp.Compare(a.copies, b.copies),
 			breakTie(d.next.Volume, a.ID, b.ID),
-		) < 0
+		)
+	}), false
+}
+
+// nodesForShards lists the nodes on which a new copy could take these shards in place of h. Such a node keeps no other
+// copy of the volume, and has room. With it, the volume survives enough losses.
+func (d *draft) nodesForShards(h volume.Holder, shards uint32) (nodes []*candidate) {
+	holders, parts := d.partsWithout(h)
+	taken := d.reservedNodes() // a new copy there would displace a stray copy with useful shards
+	for _, holder := range holders {
+		if leavesAtOnce := holder == h && d.canDropBadCopy(h); !leavesAtOnce {
+			taken = append(taken, holder.Node)
+		}
 	}
-	reserved := d.reservedNodes() // a new copy there would displace a stray copy with useful shards
+	var size int64
+	if r := d.vol.reportFrom(d.next.Primary); r != nil {
+		size = r.Shards.Length * int64(bits.OnesCount32(shards))
+	}
+	placedLater := d.unassignedShards() &^ shards
 	for _, s := range d.all {
-		staysHere := func(o volume.Holder) bool { return o.Node == s.ID && !(o == h && d.canDropBadCopy(h)) }
-		taken := slices.ContainsFunc(holders, staysHere)
-		if taken || slices.Contains(reserved, s.ID) || !d.mayHoldShards(s, &d.next) {
+		if slices.Contains(taken, s.ID) || !d.mayHoldShards(s, &d.next) {
 			continue
 		}
-		size := shardLength * int64(bits.OnesCount32(shards))
-		if !d.fitsRebuild(s, size) || !d.survivesWith(holders, parts, s, shards, d.unassignedShards()&^shards) {
-			continue
-		}
-		if d.isBusy(s) {
-			busy = true
-		} else if best == nil || better(s, best) {
-			best = s
+		if d.fitsRebuild(s, size) && d.survivesWith(holders, parts, s, shards, placedLater) {
+			nodes = append(nodes, s)
 		}
 	}
-	return best, busy && best == nil
+	return nodes
 }
 
 // partsWithout returns the holders and the shards of each, as holdersAndParts does, but with no shards for h.
@@ -548,40 +593,39 @@ func (d *draft) partsWithout(h volume.Holder) (holders []volume.Holder, parts []
 	return holders, parts
 }
 
-// layoutOf returns how these parts lie on nodes, without lost shards. at has the index of
-// each holder in the layout, or -1 if it has no shards there.
-func (d *draft) layoutOf(holders []volume.Holder, parts []uint32) (l *shardLayout, at []int) {
+// layoutOf returns the layout in which the holders have these parts, less the shards that they have lost. Holders with
+// no shard left, or on an unknown node, are not in it. indexes has the index of each holder in the layout, or -1.
+func (d *draft) layoutOf(holders []volume.Holder, parts []uint32) (l *shardLayout, indexes []int) {
 	l = &shardLayout{data: d.next.Coding.Data, parity: d.next.Coding.Parity}
 	for i, h := range holders {
-		at = append(at, -1)
-		if s, part := d.byID[h.Node], parts[i]&^d.lostShards(h); s != nil && part != 0 {
-			at[i] = len(l.nodes)
-			l.nodes = append(l.nodes, s)
-			l.parts = append(l.parts, part)
+		s, part := d.byID[h.Node], parts[i]&^d.lostShards(h)
+		if s == nil || part == 0 {
+			indexes = append(indexes, -1)
+			continue
 		}
+		indexes = append(indexes, len(l.nodes))
+		l.nodes, l.parts = append(l.nodes, s), append(l.parts, part)
 	}
-	return l, at
+	return l, indexes
 }
 
-// survivesWith reports whether the shards survive enough losses if the holders have these parts
-// and s, if not nil, has the shards extra. A shard that two of them have is left to one. Each of the shards
-// later counts as if a further node had it.
-func (d *draft) survivesWith(holders []volume.Holder, parts []uint32, s *candidate, extra, later uint32) bool {
+// survivesWith reports whether the shards survive enough losses if the holders have these parts, and the node added has
+// addedShards. Each of the shards placedLater counts as if a further node, in a data center of its own, had it.
+func (d *draft) survivesWith(
+	holders []volume.Holder, parts []uint32, added *candidate, addedShards, placedLater uint32,
+) bool {
 	l, _ := d.layoutOf(holders, parts)
-	if s != nil {
-		l.nodes = append(l.nodes, s)
-		l.parts = append(l.parts, extra)
-	}
-	for shard := range eachShard(later) {
-		further, place := new(candidate), fmt.Sprint("for shard ", shard)
-		further.ID, further.DataCenter = volume.NodeID(place), place
-		l.nodes, l.parts = append(l.nodes, further), append(l.parts, shard)
+	l.nodes, l.parts = append(l.nodes, added), append(l.parts, addedShards)
+	for shard := range eachShard(placedLater) {
+		imagined, name := new(candidate), fmt.Sprint("for shard ", shard)
+		imagined.ID, imagined.DataCenter = volume.NodeID(name), name
+		l.nodes, l.parts = append(l.nodes, imagined), append(l.parts, shard)
 	}
 	return l.resolveDuplicates(d.placementOfShards())
 }
 
-// placementOfShards returns the placement whose losses the shards must survive. Until they are spread, a raised one
-// does not count.
+// placementOfShards returns the placement whose losses the shards must survive. After a change of the replication to
+// more copies, that is the former placement, until the shards have been spread for the new one.
 func (d *draft) placementOfShards() volume.Placement {
 	if was := d.next.Before; was != nil && was.Copies() < d.next.Spec.Placement.Copies() {
 		return *was
@@ -589,9 +633,11 @@ func (d *draft) placementOfShards() volume.Placement {
 	return d.next.Spec.Placement
 }
 
-// survives reports whether the shards survive enough losses if the holders have these parts, and no node is added.
+// survives reports whether the shards survive enough losses if the holders have these parts. A shard that several
+// holders have counts for only one of them.
 func (d *draft) survives(holders []volume.Holder, parts []uint32) bool {
-	return d.survivesWith(holders, parts, nil, 0, 0)
+	l, _ := d.layoutOf(holders, parts)
+	return l.resolveDuplicates(d.placementOfShards())
 }
 
 // giveShardsToHolders assigns these shards of h to present holders that are in sync, live and staying, and never had
@@ -607,10 +653,8 @@ func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 		}
 	}
 	canTake := func(i int, bit uint32) bool {
-		o := holders[i]
-		neverHadIt := (parts[i]|d.lostShards(o))&bit == 0
-		return neverHadIt && !d.partNeedsReplacement(o) && d.isLive(o) && slices.Contains(d.next.InSync, o) &&
-			d.fitsRebuild(d.byID[o.Node], d.vol.shardLength())
+		everHad := parts[i] | d.lostShards(holders[i])
+		return everHad&bit == 0 && d.canTakeAnotherShard(holders[i])
 	}
 	for bit := range eachShard(shards) {
 		if placed := d.placeShard(holders, final, bit, canTake); !placed { // it adds the shard to final
@@ -619,7 +663,7 @@ func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 	}
 	for i := range holders { // each keeps its old shards too, until the new holders have built theirs
 		if added := final[i] &^ parts[i]; added != 0 {
-			d.byID[holders[i].Node].incoming += d.vol.shardLength() * int64(bits.OnesCount32(added))
+			d.byID[holders[i].Node].incoming += d.vol.bytesOfShards(added)
 		}
 		parts[i] |= final[i]
 		if holders[i] == h && d.canDropBadCopy(h) {
@@ -631,9 +675,15 @@ func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 	d.setParts(holders, parts)
 }
 
-// placeShard finds a holder for one shard, given as a bit, such that the volume survives enough losses, and reports
-// whether it has. final has the shards of each holder, and is changed only on success. The holders with the fewest
-// shards are tried first. If one would then have too many, it tries to pass one of its others on to a second holder.
+// canTakeAnotherShard reports whether h stays, is live and in sync, and has the room for one more shard.
+func (d *draft) canTakeAnotherShard(h volume.Holder) bool {
+	isWell := !d.partNeedsReplacement(h) && d.isLive(h) && slices.Contains(d.next.InSync, h)
+	return isWell && d.fitsRebuild(d.byID[h.Node], d.vol.shardLength())
+}
+
+// placeShard adds one shard, given as a bit, to the part of a holder in final, such that the volume survives enough
+// losses. It returns false if no holder will do. The holders with the fewest shards are tried first. If one would then
+// have too many, it tries to pass one of its others on to a second holder.
 func (d *draft) placeShard(holders []volume.Holder, final []uint32, bit uint32, canTake func(int, uint32) bool) bool {
 	order := fewestShardsFirst(final)
 	for _, taker := range order {
@@ -649,18 +699,22 @@ func (d *draft) placeShard(holders []volume.Holder, final []uint32, bit uint32, 
 				if second == taker || !canTake(second, passed) {
 					continue
 				}
-				final[taker] &^= passed
-				final[second] |= passed
+				moveShard(final, passed, taker, second)
 				if d.survives(holders, final) {
 					return true
 				}
-				final[taker] |= passed // undo
-				final[second] &^= passed
+				moveShard(final, passed, second, taker) // undo
 			}
 		}
 		final[taker] &^= bit // undo
 	}
 	return false
+}
+
+// moveShard moves a shard, given as a bit, from one index of parts to another.
+func moveShard(parts []uint32, bit uint32, from, to int) {
+	parts[from] &^= bit
+	parts[to] |= bit
 }
 
 // fewestShardsFirst returns the indexes of parts, sorted by the number of shards in each.
@@ -696,6 +750,9 @@ func eachShard(shards uint32) iter.Seq[uint32] {
 func (p *planner) mayTakeShardsOf(s *candidate, vol *Volume, h volume.Holder) bool {
 	d := p.draftOf(vol)
 	holders, parts := d.partsWithout(h)
-	return !volume.HasNode(holders, s.ID) && p.mayHoldShards(s, vol.Entry) &&
-		d.survivesWith(holders, parts, s, vol.Entry.Coding.Shards(h.Copy), 0)
+	if volume.HasNode(holders, s.ID) || !p.mayHoldShards(s, vol.Entry) {
+		return false
+	}
+	const nonePlacedLater = 0
+	return d.survivesWith(holders, parts, s, vol.Entry.Coding.Shards(h.Copy), nonePlacedLater)
 }

@@ -17,18 +17,20 @@ func isSameEncoding(a, b volume.Shards) bool {
 	return a.Data == b.Data && a.Parity == b.Parity && a.End == b.End
 }
 
-// sameEncoding returns the copies whose shards were made from the same bytes as those of the
-// first. An entry names each node and each copy id once, so of two only the newer counts.
-func sameEncoding(copies []reportedCopy) (matching []reportedCopy) {
-	first := copies[0].report
-	for i, c := range copies {
-		s := c.report.Shards
-		sharesNodeOrID := func(o reportedCopy) bool {
-			return o.holder.Node == c.holder.Node || o.holder.Copy == c.holder.Copy
+// sameEncoding returns the first of copies, and the others with shards that were made from the same bytes as its own.
+// An entry names each node and each copy id once. So of two copies that share either, only the earlier one is returned.
+func sameEncoding(copies []reportedCopy) []reportedCopy {
+	first, matching := copies[0].report, []reportedCopy{copies[0]}
+	for _, c := range copies[1:] {
+		r := c.report
+		isOfSameBytes := r.Generation == first.Generation && isSameEncoding(r.Shards, first.Shards)
+		if r.Shards.Here == 0 || !isOfSameBytes {
+			continue
 		}
-		twice := slices.ContainsFunc(matching, sharesNodeOrID)
-		matches := s.Here != 0 && isSameEncoding(s, first.Shards) && c.report.Generation == first.Generation
-		if i == 0 || matches && !twice {
+		sharesNodeOrID := func(other reportedCopy) bool {
+			return other.holder.Node == c.holder.Node || other.holder.Copy == c.holder.Copy
+		}
+		if !slices.ContainsFunc(matching, sharesNodeOrID) {
 			matching = append(matching, c)
 		}
 	}
@@ -50,13 +52,17 @@ func recoverCoding(next *volume.Entry, copies []reportedCopy) {
 	next.Coding = nil
 	first, matching := copies[0].report, sameEncoding(copies)
 	hasShards := first.Shards.Data > 0
-	if hasShards && (!hasPrefix(first) || shardsOf(matching) == first.Shards.All()) { // a copy with the prefix is whole
+	hasOnlyShards := hasShards && !hasPrefix(first)
+	allShardsExist := hasShards && shardsOf(matching) == first.Shards.All()
+	if hasOnlyShards || allShardsExist {
 		setCodingFrom(next, matching)
 		return
 	}
-	next.Joining = slices.DeleteFunc(next.Joining, func(h volume.Holder) bool {
-		return slices.ContainsFunc(copies, func(c reportedCopy) bool { return c.holder == h && !hasPrefix(c.report) })
-	})
+	for _, c := range copies {
+		if !hasPrefix(c.report) {
+			next.Joining = slices.DeleteFunc(next.Joining, func(h volume.Holder) bool { return h == c.holder })
+		}
+	}
 }
 
 // setCodingFrom makes next the entry of a volume in the shards that the copies have. The first
@@ -91,7 +97,8 @@ func (p *planner) planPromotedCoding(vol *Volume, next *volume.Entry, lead repor
 	}
 	copies := []reportedCopy{lead}
 	for _, h := range vol.Entry.Joining {
-		if r := vol.exactReport(h); h != lead.holder && r != nil && p.isAlive(h) && !vol.isBad(h) {
+		r := vol.exactReport(h)
+		if isUsable := r != nil && p.isAlive(h) && !vol.isBad(h); isUsable && h != lead.holder {
 			copies = append(copies, reportedCopy{h, r})
 		}
 	}

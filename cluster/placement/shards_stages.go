@@ -38,6 +38,7 @@ func (d *draft) finishEncoding() {
 	d.addReason("all its shards are complete")
 }
 
+// finishDecoding takes the volume out of its shards once all chosen copies are whole. Only these stay in the entry.
 func (d *draft) finishDecoding() {
 	c, e := d.next.Coding, d.vol.Entry
 	var whole []volume.Holder
@@ -46,9 +47,11 @@ func (d *draft) finishDecoding() {
 			whole = append(whole, h)
 		}
 	}
+	if len(whole) < len(c.Whole) { // some have yet to become whole
+		return
+	}
 	// Fewer whole copies than the placement wants will do if no other copy is in sync. A repair adds more later.
-	allChosenAreWhole, othersInSync := len(whole) >= len(c.Whole), len(whole) != len(e.InSync)
-	if !allChosenAreWhole || len(whole) < d.next.Wholes() && othersInSync {
+	if othersAreInSync := len(whole) != len(e.InSync); othersAreInSync && len(whole) < d.next.Wholes() {
 		return
 	}
 	if !volume.HasNode(whole, d.next.Primary) {
@@ -59,7 +62,8 @@ func (d *draft) finishDecoding() {
 	d.addReason("enough whole copies are rebuilt")
 }
 
-// staysWhole reports whether h is live, has the whole volume, and keeps it by the present entry.
+// staysWhole reports whether h is live, has the whole volume, and is not about to shed it. A report's Whole is the
+// version of the entry by which the copy stays whole, so it must be the present one.
 func (d *draft) staysWhole(h volume.Holder) bool {
 	r := d.vol.exactReport(h)
 	return r != nil && r.Whole >= d.vol.Entry.Version && d.isLive(h)
@@ -138,36 +142,62 @@ func (d *draft) replaceWholeCopies() {
 	if c.Stage != volume.CodingPlain {
 		return
 	}
-	if whole := d.chooseWholeCopies(); len(c.Whole) < d.next.Wholes() && whole != nil {
-		c.Whole = whole
+	newChoice := d.chooseWholeCopies()
+	if newChoice == nil {
+		return
+	}
+	if len(c.Whole) < d.next.Wholes() {
+		c.Whole = newChoice
 		d.addReason("a copy chosen to become whole is gone; another one replaces it")
 		return
 	}
-	for _, h := range d.nextHolders() {
-		givenUp := d.vol.isBad(h) || !d.isAlive(h) && d.partNeedsReplacement(h)
-		hopeless := givenUp || d.codingError(h) != ""
-		if !slices.Contains(c.Whole, h.Copy) || d.canBecomeWhole(h) || !hopeless {
-			continue // h was not chosen, or may still become whole
-		}
-		whole := d.chooseWholeCopies()
-		if whole != nil && !slices.Equal(whole, c.Whole) && (givenUp || d.haveRoomToDecode(whole)) {
-			c.Whole = whole
-			d.addReason("node %s cannot rebuild a whole copy; another node will", h.Node)
-		}
-		return // the new choice covers all copies, so one attempt is enough
+	h, found := d.findHopelessChoice()
+	if !found || slices.Equal(newChoice, c.Whole) {
+		return
+	}
+	if d.isGivenUp(h) || d.haveRoomToDecode(newChoice) {
+		c.Whole = newChoice
+		d.addReason("node %s cannot rebuild a whole copy; another node will", h.Node)
 	}
 }
 
-// haveRoomToDecode reports whether those of these copies that are not whole have the room that a node demands for that:
-// for the whole copy, and for its compaction. Otherwise a decoding would only pass from one full disk to the next.
+// findHopelessChoice returns the first copy that was chosen to become whole, and is given up or has failed to decode.
+func (d *draft) findHopelessChoice() (_ volume.Holder, found bool) {
+	for _, h := range d.nextHolders() {
+		isChosen := slices.Contains(d.next.Coding.Whole, h.Copy)
+		if !isChosen || d.canBecomeWhole(h) {
+			continue
+		}
+		if d.isGivenUp(h) || d.codingError(h) != "" {
+			return h, true
+		}
+	}
+	return volume.Holder{}, false
+}
+
+// isGivenUp reports whether h is bad, or is down and due for replacement.
+func (d *draft) isGivenUp(h volume.Holder) bool {
+	if d.isAlive(h) {
+		return d.vol.isBad(h)
+	}
+	return d.partNeedsReplacement(h)
+}
+
+// haveRoomToDecode reports whether each of these copies is whole already, or has the room to become whole. Otherwise a
+// decoding would only pass from one full disk to the next.
 func (d *draft) haveRoomToDecode(copies []volume.CopyID) bool {
-	return !slices.ContainsFunc(d.next.InSync, func(h volume.Holder) bool {
-		if r := d.vol.exactReport(h); !slices.Contains(copies, h.Copy) || r == nil || r.Whole > 0 {
+	needed := 2 * d.next.Coding.End // a node demands room for the whole copy, and for its compaction
+	for _, h := range d.next.InSync {
+		r := d.vol.exactReport(h)
+		hasToDecode := slices.Contains(copies, h.Copy) && r != nil && r.Whole == 0
+		if !hasToDecode {
+			continue
+		}
+		if disk, isKnown := d.diskOfCopy(d.vol, h); isKnown && roomAboveMinimum(disk) < needed {
 			return false
 		}
-		disk, isKnown := d.diskOfCopy(d.vol, h)
-		return isKnown && roomAboveMinimum(disk) < 2*d.next.Coding.End
-	})
+	}
+	return true
 }
 
 func (d *draft) codingError(h volume.Holder) string {
@@ -184,7 +214,10 @@ func (d *draft) canBecomeWhole(h volume.Holder) bool {
 	if !slices.Contains(d.next.InSync, h) || !d.isLive(h) || d.isLeaving(d.vol, h) {
 		return false
 	}
-	return d.codingError(h) == "" || d.next.Coding.Stage == volume.CodingBegun && d.vol.exactReport(h).Whole > 0
+	if d.codingError(h) == "" {
+		return true
+	}
+	return d.next.Coding.Stage == volume.CodingBegun && d.vol.exactReport(h).Whole > 0
 }
 
 // chooseWholeCopies chooses the copies that become whole when a volume leaves its shards; nil
@@ -208,24 +241,26 @@ func (d *draft) chooseWholeCopies() []volume.CopyID {
 // combination of the given ones that has the needed number, on nodes that the volume's placement allows; nil if there
 // is none. While the replication is being changed any nodes will do, because markMisplacedCopies moves them later.
 func (d *draft) firstFittingCopies(among []volume.Holder) []volume.Holder {
-	anyNodesWillDo := isChangingReplication(&d.next)
-	var choose func(chosen []volume.Holder, rest []volume.Holder) []volume.Holder
-	choose = func(chosen, rest []volume.Holder) []volume.Holder {
-		if len(chosen) == d.next.Wholes() {
-			return chosen
-		}
-		for i, h := range rest {
-			with := append(slices.Clip(chosen), h)
-			if !anyNodesWillDo && !d.fitsPlacement(d.next.Spec.Placement, volume.NodesOf(with)) {
-				continue
-			}
-			if all := choose(with, rest[i+1:]); all != nil {
-				return all
-			}
-		}
-		return nil
+	return d.completeChoice(nil, among)
+}
+
+// completeChoice extends chosen by copies of rest to a result for firstFittingCopies, by backtracking. It returns nil
+// if there is none.
+func (d *draft) completeChoice(chosen, rest []volume.Holder) []volume.Holder {
+	if len(chosen) == d.next.Wholes() {
+		return chosen
 	}
-	return choose(nil, among)
+	anyNodesWillDo := isChangingReplication(&d.next)
+	for i, h := range rest {
+		extended := append(slices.Clip(chosen), h)
+		if fits := anyNodesWillDo || d.fitsPlacement(d.next.Spec.Placement, volume.NodesOf(extended)); !fits {
+			continue
+		}
+		if complete := d.completeChoice(extended, rest[i+1:]); complete != nil {
+			return complete
+		}
+	}
+	return nil
 }
 
 // wholeCopyRank ranks a copy for chooseWholeCopies; higher is better. A copy that is still whole ranks above
