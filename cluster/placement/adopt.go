@@ -207,8 +207,9 @@ func addSources(cmd *catalog.Adopt, sources []Stray) {
 	}
 }
 
-// retryAdoption lets cmd replace the adoption of vol that is under way. It returns nil unless that one is stuck, and
-// another attempt would differ: the sources have changed, or the copy is lost and needs a new id.
+// retryAdoption returns cmd as the replacement for the adoption of vol that is under way, or nil to let that one go on.
+// It replaces only a stuck adoption, and only if another attempt would differ: the sources have changed, or the copy is
+// lost and needs a new id.
 func (p *planner) retryAdoption(cmd *catalog.Adopt, f *foreignCopies, vol *Volume) *catalog.Adopt {
 	wouldDiffer := !f.matchesSources(vol.Entry) || vol.isLost(vol.Entry.InSync[0])
 	if !p.adoptionStuck(vol) || !wouldDiffer {
@@ -278,8 +279,12 @@ func (p *planner) adoptFinishedCopy(f *foreignCopies, vol *Volume) *catalog.Adop
 func (f *foreignCopies) mergeTarget() Stray {
 	liveFiles := func(s Stray) uint64 { return s.Report.Files - s.Report.Deleted }
 	return slices.MaxFunc(f.copies, func(a, b Stray) int {
-		return cmp.Or(falseFirst(a.Report.Adoptable, b.Report.Adoptable), cmp.Compare(liveFiles(a), liveFiles(b)),
-			cmp.Compare(a.Report.Size, b.Report.Size), cmp.Compare(b.Node, a.Node))
+		return cmp.Or(
+			falseFirst(a.Report.Adoptable, b.Report.Adoptable), // so an adoptable copy is the greater
+			cmp.Compare(liveFiles(a), liveFiles(b)),
+			cmp.Compare(a.Report.Size, b.Report.Size),
+			cmp.Compare(b.Node, a.Node),
+		)
 	})
 }
 
@@ -306,7 +311,8 @@ func (p *planner) adoptionStuck(vol *Volume) bool {
 // program has changed does not count.
 func (vol *Volume) isLost(h volume.Holder) bool {
 	r := vol.reportFrom(h.Node)
-	return r != nil && r.Copy == h.Copy && r.State == volume.CopyLost && !r.Changed
+	isReported := r != nil && r.Copy == h.Copy
+	return isReported && r.State == volume.CopyLost && !r.Changed
 }
 
 // writtenByOtherProgram reports whether another program has written to a copy in sync, and no copy in

@@ -60,7 +60,8 @@ func PlanShardAdoptions(
 	return out
 }
 
-// areAtRisk reports whether some of the shards count as lost, or are on a node or directory that is drained.
+// areAtRisk reports whether some of the shards count as lost, or are on a node or directory that is drained. missingFor
+// is how long shards have been missing.
 func (f *foreignShards) areAtRisk(p *planner, missingFor time.Duration) bool {
 	isOverdue := missingFor > p.settings.RepairAfter || slices.ContainsFunc(f.nodes, p.strayOverdue)
 	areLost := f.missingShards(p) != 0 && isOverdue
@@ -129,7 +130,7 @@ func (p *planner) strayBeingDrained(s Stray) bool {
 // to decode all of them into an ordinary volume. Drained nodes are the last choice.
 func (p *planner) planShardAdoption(
 	id volume.ID, f *foreignShards, vol *Volume, busy map[volume.NodeID]int,
-) (*catalog.Adopt, string) {
+) (_ *catalog.Adopt, problem string) {
 	if id > catalog.MaxAdoptedID {
 		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
 	}

@@ -168,10 +168,10 @@ func (p *planner) reserveShards(next volume.Entry) {
 	if c.Stage != volume.CodingBegun {
 		return
 	}
-	length := c.End / int64(c.Data)
+	shardLength := c.End / int64(c.Data)
 	for i, h := range slices.Concat(next.InSync, next.Joining) { // beginEncoding lists the parts in this order
 		s := p.byID[h.Node]
-		s.incoming += length * int64(bits.OnesCount32(c.Parts[i].Shards))
+		s.incoming += shardLength * int64(bits.OnesCount32(c.Parts[i].Shards))
 		if NeedsCopyID(h) {
 			s.copies++
 			s.joining++
@@ -515,7 +515,7 @@ func (p *planner) planEncoding(vol *Volume, code CodeSettings) (s Step, blocker 
 func (p *planner) obstacleToEncoding(vol *Volume, r *volume.CopyReport, code CodeSettings) noConversion {
 	e := vol.Entry
 	leaves := func(h volume.Holder) bool { return p.isLeaving(vol, h) }
-	isAway := func(h volume.Holder) bool { return !p.isAlive(h) || !vol.isHealthy(h) }
+	isWell := func(h volume.Holder) bool { return p.isAlive(h) && vol.isHealthy(h) }
 	noShardSupport := func(h volume.Holder) bool { return p.byID[h.Node] == nil || !p.byID[h.Node].SupportsShards }
 	switch {
 	case e.State != volume.StateFull:
@@ -523,7 +523,7 @@ func (p *planner) obstacleToEncoding(vol *Volume, r *volume.CopyReport, code Cod
 	case slices.ContainsFunc(e.InSync, noShardSupport):
 		return noConversion{why: "one of its nodes has a file system or a version that does not support shards"}
 	case !vol.allCopiesStable(p.candidates) || r.Committed < r.Size:
-		hasAllCopies := len(e.InSync) >= e.Copies() && len(e.Joining) == 0 && !slices.ContainsFunc(e.InSync, isAway)
+		hasAllCopies := len(e.InSync) >= e.Copies() && len(e.Joining) == 0 && isTrueOfAll(e.InSync, isWell)
 		return noConversion{why: "not all of its copies are available, healthy and in sync", passing: hasAllCopies}
 	case slices.ContainsFunc(e.InSync, leaves):
 		return noConversion{why: "one of its copies must move first"}
@@ -533,7 +533,7 @@ func (p *planner) obstacleToEncoding(vol *Volume, r *volume.CopyReport, code Cod
 	case slices.ContainsFunc(p.strays[e.Volume], p.awaitsComparison):
 		allGoSoon := !slices.ContainsFunc(p.strays[e.Volume], p.lingers)
 		return noConversion{why: "other files with its volume number must be compared with it first", passing: allGoSoon}
-	case code.Garbage.IsDue(vol) && p.obstacleToCompaction(vol).Lacks == 0:
+	case code.Garbage.IsDue(vol) && p.obstacleToCompaction(vol).Lacks == 0: // no disk lacks the room for that
 		return noConversion{why: "it must be compacted first"}
 	}
 	return noConversion{}
@@ -554,8 +554,9 @@ func (p *planner) obstacleOfRecentUpload(vol *Volume, code CodeSettings) noConve
 	return noConversion{}
 }
 
-// awaitsComparison reports whether the stray copy s keeps its volume out of shards. A former copy on a node that is
-// down does not: that may be a dead disk, and a new leader would not know of it either.
+// awaitsComparison reports whether the stray copy s keeps its volume out of shards, until the two have been compared.
+// On a node that is down, only a copy that may have other files does. An ordinary former copy there may be on a dead
+// disk, and a new leader would not know of it either.
 func (p *planner) awaitsComparison(s Stray) bool {
 	mayHaveOtherFiles := s.Report.IsForeign() || s.Report.Contests
 	return p.isNodeAlive(s.Node) || mayHaveOtherFiles

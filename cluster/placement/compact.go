@@ -17,11 +17,13 @@ func (vol *Volume) GarbageShare() float64 {
 	return min(float64(r.DeletedB)/float64(r.Size), 1)
 }
 
-// HasDeadDamage reports whether the primary has a damaged record that no copy can repair and no
-// file needs. A compaction removes it. That is of no use while a file needs another damaged record.
+// HasDeadDamage reports whether the primary has a damaged record that no copy can repair and no file needs. A
+// compaction removes such a record. It returns false while a file needs another damaged record, because a compaction is
+// of no use then.
 func (vol *Volume) HasDeadDamage() bool {
 	r := vol.reportFrom(vol.Entry.Primary)
-	return r != nil && r.DeadDamage > 0 && r.BadFiles == "" && r.Generation == vol.Entry.Generation
+	isOfPresentFiles := r != nil && r.Generation == vol.Entry.Generation
+	return isOfPresentFiles && r.DeadDamage > 0 && r.BadFiles == ""
 }
 
 // hasUnnamedDamage reports whether the primary has damage that no copy can repair, and that is not known to be in any

@@ -137,7 +137,8 @@ func (vol *Volume) hasUnrepairableShards() bool {
 func (vol *Volume) needsRewriteForSpace(threshold float64) bool {
 	e := vol.Entry
 	cannotDecode := func(r *volume.CopyReport) bool { return r.CodingErr != "" }
-	if e.Coding.Stage == volume.CodingPlain && vol.GarbageShare() > 0 && vol.anyReport(e.InSync, cannotDecode) {
+	decodingHasFailed := e.Coding.Stage == volume.CodingPlain && vol.anyReport(e.InSync, cannotDecode)
+	if decodingHasFailed && vol.GarbageShare() > 0 {
 		return true
 	}
 	isOnFullDisk := func(r *volume.CopyReport) bool { return r.NoRoom }

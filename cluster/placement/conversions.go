@@ -71,7 +71,7 @@ func (p *planner) runningConversion(vol *Volume) (c Conversion, ok bool) {
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		c.Nodes = append(c.Nodes, h.Node)
 		switch r := vol.exactReport(h); {
-		case !p.isAlive(h), r == nil, r.State != volume.CopyHealthy:
+		case !p.isAlive(h), r == nil, r.State != volume.CopyHealthy: // it shows no progress
 		case r.CodingErr != "":
 			c.Error = fmt.Sprintf("node %s reports: %s", h.Node, r.CodingErr)
 		default:
@@ -87,8 +87,8 @@ func (p *planner) runningConversion(vol *Volume) (c Conversion, ok bool) {
 	return c, true
 }
 
-// blockedConversion returns the conversion that an operator has asked for, if the volume itself is the
-// reason why it does not begin. An entry's Form is what was asked for, and its Coding is what the volume has now.
+// blockedConversion returns the conversion of vol that an operator has asked for, and true if it cannot begin for
+// another reason than a lack of nodes. An entry's Form is what was asked for, and its Coding is what the volume has.
 func (p *planner) blockedConversion(vol *Volume, code CodeSettings) (c Conversion, ok bool) {
 	c = Conversion{Volume: vol.Entry.Volume, Requested: true}
 	switch e := vol.Entry; {

@@ -99,7 +99,8 @@ func (p *planner) mayBePromoted(s Stray, e *volume.Entry) bool {
 
 // isStillEmpty reports whether r is of a new copy that was never filled.
 func isStillEmpty(r *volume.CopyReport) bool {
-	return !r.IsForeign() && r.Epoch == 0 && r.Size == 0 && r.Shards.Data == 0
+	hasNoData := r.Size == 0 && r.Shards.Data == 0
+	return hasNoData && r.Epoch == 0 && !r.IsForeign()
 }
 
 // isMissingAfterRecovery reports whether vol is unsure, and the complete report of the node lacks h.

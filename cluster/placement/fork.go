@@ -8,8 +8,8 @@ import (
 )
 
 // grantYieldToLonger answers a primary which has found that the copy req.Successor has more data (rule R25). If that
-// copy is live, it becomes the primary. If it is down, the request fails while it is worth waiting for. Otherwise renew
-// is true: the old primary continues in a new epoch.
+// copy is live, it becomes the primary. If it is down and worth waiting for, the request fails. If it is not worth
+// waiting for, renew is true: the old primary continues in a new epoch.
 func (d *draft) grantYieldToLonger(req volume.Request) (renew bool, err error) {
 	longer := req.Successor
 	if longer == req.From || !slices.Contains(d.next.InSync, longer) {
@@ -27,7 +27,7 @@ func (d *draft) grantYieldToLonger(req volume.Request) (renew bool, err error) {
 	}
 	mayReturn := !d.vol.isBad(longer) && !d.isOverdue(longer)
 	hasJustLeft := d.awayFor(longer) <= d.settings.NewTimeout
-	if mayReturn && (lacksCommitted || hasJustLeft) {
+	if isWorthWaiting := lacksCommitted || hasJustLeft; mayReturn && isWorthWaiting {
 		return false, fmt.Errorf("%w: volume %d: node %s has more of it, and appears to be down",
 			volume.ErrUnavailable, d.next.Volume, longer.Node)
 	}

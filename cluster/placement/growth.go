@@ -100,7 +100,7 @@ func (c *candidates) countDemand(d *demand, vol *Volume, settings Settings) {
 		c.countDegraded(d, vol, settings)
 	}
 	switch {
-	case e.State == volume.StateNew && !e.Unsure:
+	case isCertainlyNew(e):
 		d.creating++
 	case complete:
 		d.complete++
@@ -113,8 +113,8 @@ func (c *candidates) countDemand(d *demand, vol *Volume, settings Settings) {
 	}
 }
 
-// countDegraded counts in d an open volume that lacks copies, unless no copy is left to repair
-// it from. It counts as being repaired if no node that is down is waited for.
+// countDegraded adds to d an open volume that lacks copies, provided that some copy is left to repair it from. It also
+// counts as being repaired, unless it waits for a node that is down.
 func (c *candidates) countDegraded(d *demand, vol *Volume, settings Settings) {
 	awaited := func(h volume.Holder) bool {
 		s := c.byID[h.Node]
@@ -328,7 +328,7 @@ func WritableVolumes(v View, req GrowRequest) []*volume.Entry {
 // isBeingCreated reports whether e is certainly a new volume without files. One that is adopted or restored
 // begins in StateNew too, and after a recovery of the masters the state may be outdated.
 func isBeingCreated(e *volume.Entry) bool {
-	return e.State == volume.StateNew && !e.Unsure && !e.Adopted() && e.Restoring == nil
+	return isCertainlyNew(e) && !e.Adopted() && e.Restoring == nil
 }
 
 // NewVolumes lists the volumes in StateNew that will serve req, by rising id.

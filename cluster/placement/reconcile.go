@@ -132,9 +132,8 @@ type planner struct {
 	uploadRooms map[volume.Spec]uploadRoom // filled by uploadRoomFor
 }
 
-// newPlanner prepares the decisions about v. It leaves out the strays from before a restore of their volume. The
-// nodes that have yet to report matter only to a volume that is unsure: a recovery of the masters may have lost
-// its newest decisions.
+// newPlanner prepares the decisions about v. It leaves out the strays from before a restore of their volume. It lists
+// the nodes that have yet to report only if some volume is unsure, since no other volume waits for them.
 func newPlanner(v View, settings Settings) *planner {
 	p := &planner{
 		candidates: newCandidates(v),

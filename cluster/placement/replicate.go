@@ -96,7 +96,7 @@ func (d *draft) markMisplacedCopies() {
 	var staying []volume.Holder // those in sync first, the primary first of all
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		switch {
-		case d.needsReplacement(h):
+		case d.needsReplacement(h): // it goes in any case
 		case d.byID[h.Node] == nil || d.byID[h.Node].locationUnknown():
 			return // its rack is unknown until it is back
 		case h.Node == e.Primary:

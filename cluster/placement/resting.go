@@ -163,7 +163,7 @@ func (p *planner) isAtRest(vol *Volume) bool {
 	return !mayBeClosed
 }
 
-// isAhead reports whether c knows a decision on vol that its entry lacks.
+// isAhead reports whether the copy c knows of a decision that the entry of vol lacks.
 func (vol *Volume) isAhead(c Copy) bool {
 	e := vol.Entry
 	return c.Report.Epoch > e.Epoch || c.Report.Generation > e.Generation || c.Report.EntryVersion > e.Version

@@ -522,12 +522,7 @@ func (d *draft) joinWithShards(target *candidate, h volume.Holder, shards uint32
 	d.addReason("%s", d.whyShardsMove(h))
 	d.addReason("a new copy joins on node %s with the shards %v", target.ID, volume.ShardNumbers(shards))
 	holders, parts := d.holdersAndParts()
-	for i := range holders {
-		if holders[i] == h && d.canDropBadCopy(h) {
-			parts[i] = 0 // so setParts removes h from the entry
-		}
-	}
-	d.setParts(holders, parts)
+	d.setPartsAfterHandOver(holders, parts, h)
 	d.addJoining(volume.Holder{Node: target.ID}, target, d.vol.bytesOfShards(shards))
 	d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: shards}) // for the new copy, which has no id yet
 }
@@ -645,11 +640,10 @@ func (d *draft) survives(holders []volume.Holder, parts []uint32) bool {
 // that the volume survives enough losses.
 func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 	holders, parts := d.holdersAndParts()
-	final := slices.Clone(parts) // the shards of each holder once all is done
-	for i, o := range holders {
-		final[i] &^= d.lostShards(o)
-		if o == h && d.partNeedsReplacement(h) {
-			final[i] = 0
+	final := make([]uint32, len(holders)) // the shards of each holder once all is done
+	for i, holder := range holders {
+		if givesUpAll := holder == h && d.partNeedsReplacement(h); !givesUpAll {
+			final[i] = parts[i] &^ d.lostShards(holder)
 		}
 	}
 	canTake := func(i int, bit uint32) bool {
@@ -661,17 +655,25 @@ func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 			return
 		}
 	}
-	for i := range holders { // each keeps its old shards too, until the new holders have built theirs
+	for i, holder := range holders {
 		if added := final[i] &^ parts[i]; added != 0 {
-			d.byID[holders[i].Node].incoming += d.vol.bytesOfShards(added)
+			d.byID[holder.Node].incoming += d.vol.bytesOfShards(added)
 		}
-		parts[i] |= final[i]
-		if holders[i] == h && d.canDropBadCopy(h) {
-			parts[i] = 0 // so setParts removes h from the entry
-		}
+		parts[i] |= final[i] // it keeps its old shards too, until the new holders have built theirs
 	}
 	d.addReason("%s", d.whyShardsMove(h))
 	d.addReason("other copies take over the shards")
+	d.setPartsAfterHandOver(holders, parts, h)
+}
+
+// setPartsAfterHandOver is setParts once other copies are to take over the shards of h. If h is bad and no longer
+// needed, it leaves the entry at once.
+func (d *draft) setPartsAfterHandOver(holders []volume.Holder, parts []uint32, h volume.Holder) {
+	for i, holder := range holders {
+		if holder == h && d.canDropBadCopy(h) {
+			parts[i] = 0
+		}
+	}
 	d.setParts(holders, parts)
 }
 

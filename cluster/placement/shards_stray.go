@@ -171,11 +171,12 @@ func (d *draft) tryRejoin(copies []reportedCopy) bool {
 		trial.addReason("the missing shards %v were found on node %s",
 			volume.ShardNumbers(c.report.Shards.Here), c.holder.Node)
 	}
-	if unassigned := d.next.Coding.Assigned() &^ next.Coding.Assigned(); unassigned != 0 { // those of displaced holders
-		if s, _ := trial.chooseNodeForShards(noHolder, unassigned); s == nil {
+	ofDisplacedHolders := d.next.Coding.Assigned() &^ next.Coding.Assigned()
+	if ofDisplacedHolders != 0 {
+		if target, _ := trial.chooseNodeForShards(noHolder, ofDisplacedHolders); target == nil {
 			return false
 		}
-		trial.addShardHolder(noHolder, unassigned)
+		trial.addShardHolder(noHolder, ofDisplacedHolders)
 	}
 	d.next, d.reasons = trial.next, trial.reasons
 	return true

@@ -79,7 +79,10 @@ func (d *draft) bytesToBuild(h volume.Holder, shards uint32) int64 {
 
 // isExpectedBack reports whether the node of h is down or has not reported, and does not count as lost.
 func (p *planner) isExpectedBack(h volume.Holder) bool {
-	return (!p.isAlive(h) || p.byID[h.Node].IsUnheard()) && !p.isOverdue(h)
+	if p.isAlive(h) {
+		return p.byID[h.Node].IsUnheard()
+	}
+	return !p.isOverdue(h)
 }
 
 func (vol *Volume) shardLength() (length int64) {
@@ -166,10 +169,10 @@ func (c *candidates) hasTooFewShards(vol *Volume) bool {
 	var available uint32
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		switch r := vol.exactReport(h); {
-		case !c.isAlive(h):
-		case r == nil && slices.Contains(e.InSync, h): // it has yet to say so
+		case !c.isAlive(h): // its shards cannot be read
+		case r == nil && slices.Contains(e.InSync, h): // it has its shards, and has yet to report them
 			available |= e.Coding.Shards(h.Copy)
-		case r == nil:
+		case r == nil: // it is joining, and may have none
 		case r.Whole > 0:
 			return false
 		default:

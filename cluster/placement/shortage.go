@@ -62,15 +62,14 @@ func Shortages(v View, settings Settings, threshold float64) (out []Shortage) {
 			if !mayBeShort || !s.Alive {
 				continue
 			}
-			shortage := Shortage{Node: s.ID, Disk: d, Stored: strayBytes[fileSystemOf(s.ID, d)]}
-			var largest int64
-			for _, stored := range here {
-				shortage.Stored += stored.report.OnDisk()
-				largest = max(largest, stored.report.Stats().CompactedSize())
+			stored, largestCompaction := strayBytes[fileSystemOf(s.ID, d)], int64(0)
+			for _, held := range here {
+				stored += held.report.OnDisk()
+				largestCompaction = max(largestCompaction, held.report.Stats().CompactedSize())
 			}
-			if d.Full || d.FreeB < shortBelow(d, largest) {
-				shortage.Garbage = c.garbageOf(here, d, settings, threshold)
-				out = append(out, shortage)
+			if d.Full || d.FreeB < shortBelow(d, largestCompaction) {
+				garbage := c.garbageOf(here, d, settings, threshold)
+				out = append(out, Shortage{Node: s.ID, Disk: d, Stored: stored, Garbage: garbage})
 			}
 		}
 	}

@@ -18,7 +18,8 @@ type Prospect struct {
 	limit     int64
 }
 
-// NewProspect examines all volumes of v. A threshold of 0 in code.Garbage says that nothing is compacted.
+// NewProspect finds out what compactions and shards will free, from all volumes of v. A threshold of 0 in code.Garbage
+// says that nothing is compacted.
 func NewProspect(v View, settings Settings, code CodeSettings) Prospect {
 	p := newPlanner(v, settings)
 	out := Prospect{
@@ -32,25 +33,31 @@ func NewProspect(v View, settings Settings, code CodeSettings) Prospect {
 		out.incoming[s.ID] = s.incoming
 	}
 	for vol := range v.eachVolume {
-		garbage := 0.0
+		freedShare := 0.0
 		if p.freesGarbage(vol, code) {
-			garbage = vol.GarbageShare()
+			freedShare = vol.GarbageShare()
 		}
-		isBound := vol.isBoundForShards(code)
-		if isBound {
-			out.toBeCoded += int64((1 - garbage) * float64(vol.size()))
-		}
-		for _, held := range vol.Copies {
-			at, freed := Location{Node: held.Node, Dir: held.Report.Dir}, int64(garbage*float64(held.Report.OnDisk()))
-			if freed > 0 {
-				out.Freeable[at] += freed
-			}
-			if isBound {
-				out.sheddable[at] -= freed
-			}
-		}
+		out.addVolume(vol, freedShare)
 	}
 	return out
+}
+
+// addVolume counts a volume of which a compaction would free that share.
+func (pr *Prospect) addVolume(vol *Volume, freedShare float64) {
+	goesIntoShards := vol.isBoundForShards(pr.code)
+	if goesIntoShards {
+		pr.toBeCoded += int64((1 - freedShare) * float64(vol.size()))
+	}
+	for _, held := range vol.Copies {
+		at := Location{Node: held.Node, Dir: held.Report.Dir}
+		freed := int64(freedShare * float64(held.Report.OnDisk()))
+		if freed > 0 {
+			pr.Freeable[at] += freed
+		}
+		if goesIntoShards {
+			pr.sheddable[at] -= freed // these bytes must not count twice
+		}
+	}
 }
 
 // freesGarbage reports whether vol would be compacted if the store were full.
