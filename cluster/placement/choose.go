@@ -165,8 +165,8 @@ func (c *candidates) countCopyInSync(s *candidate, vol *Volume, h volume.Holder)
 func (c *candidates) countJoiningCopy(s *candidate, vol *Volume, h volume.Holder) {
 	e := vol.Entry
 	s.copies++
-	cannotAdvance := vol.hasUnrepairableShards() || c.hasTooFewShards(vol) || vol.isBad(h)
-	if !cannotAdvance {
+	isHeldUp := vol.hasUnrepairableShards() || c.hasTooFewShards(vol) || vol.isBad(h)
+	if !isHeldUp {
 		s.joining++
 		s.incoming += vol.bytesToArrive(h)
 		if e.Coding == nil {

@@ -258,7 +258,7 @@ func (d *draft) rankRewriters() []volume.Holder {
 		freeA, freeB := d.freeBytes(a), d.freeBytes(b)
 		return cmp.Or(
 			trueFirst(freeA > liveBytes, freeB > liveBytes),     // the new files fit
-			trueFirst(freeA > 2*liveBytes, freeB > 2*liveBytes), // and so would a compaction of them
+			trueFirst(freeA > 2*liveBytes, freeB > 2*liveBytes), // with as much to spare
 			falseFirst(d.isLeaving(d.vol, a), d.isLeaving(d.vol, b)),
 			trueFirst(a.Node == e.Primary, b.Node == e.Primary),
 			cmp.Compare(freeB, freeA),

@@ -244,8 +244,7 @@ func (d *draft) stayingNodes() (nodes []volume.NodeID) {
 	return nodes
 }
 
-// whyCopyLags says why copy h is behind: its node is down and waited for, or it is still joining. Otherwise it returns
-// "".
+// whyCopyLags says why copy h is behind: its node is down and waited for, or it is still joining; "" for neither.
 func (p *planner) whyCopyLags(vol *Volume, h volume.Holder) string {
 	if !p.isAlive(h) {
 		if isReplaced := p.isOverdue(h) || p.isLeaving(vol, h); isReplaced {

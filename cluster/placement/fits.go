@@ -15,8 +15,8 @@ const unknownRoom = math.MaxInt64 / 1024
 
 // Values for the volumeSize of roomBeside.
 const (
-	noUploads     = 0 // leaves no room for uploads
-	smallestFiles = 1 // leaves room by what the directory itself keeps for a compaction
+	noUploads      = 0 // leaves no room for uploads
+	minimalUploads = 1 // leaves room by what the directory itself keeps for a compaction
 )
 
 // roomAboveMinimum returns how many bytes the directory takes until only its minimum is free.

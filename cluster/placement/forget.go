@@ -59,7 +59,7 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 	return p.describeUsableCopy(vol, copies)
 }
 
-// isCertainlyNew reports whether e is in StateNew. After a recovery of the masters that state may be outdated.
+// isCertainlyNew reports whether e is in StateNew, and no recovery of the masters has put that state in doubt.
 func isCertainlyNew(e *volume.Entry) bool { return e.State == volume.StateNew && !e.Unsure }
 
 // describeUsableCopy tells an operator who wants to forget vol about a copy with which it might continue; "" if there

@@ -50,9 +50,9 @@ func (s *candidate) mayKeepCopyIn(dir string) bool {
 	return !s.Drain.Node && !s.Drain.Has(dir) && !slices.ContainsFunc(s.Disks, isUnwritable)
 }
 
-// rejoinFormerCopy lets a former copy join in addition to those on the nodes in staying, and returns its node. It
-// returns false if no such copy fits, or an operator has overruled it. It also does if the volume needs no repair:
-// dropMovesToFullDisks might give up a copy that only serves a move.
+// rejoinFormerCopy lets a former copy join in addition to those on the nodes in staying, and returns its node. The copy
+// must fit the placement, and no operator may have overruled it. Former copies rejoin only for a repair, because
+// dropMovesToFullDisks might give up again a copy that serves a move.
 func (d *draft) rejoinFormerCopy(staying []volume.NodeID) (volume.NodeID, bool) {
 	if d.hasAllCopiesLive() {
 		return "", false

@@ -56,7 +56,7 @@ func measureFileSystems(v View, limit int64) (disks map[string]*fileSystemUse, v
 				continue
 			}
 			name := fileSystemOf(n.ID, d)
-			room := max(roomBeside(d, smallestFiles), 0)
+			room := max(roomBeside(d, minimalUploads), 0)
 			use := &fileSystemUse{all: int64(d.AllB), used: int64(d.AllB) - int64(d.FreeB), room: room}
 			disks[name] = cmp.Or(disks[name], use)
 			at[Location{Node: n.ID, Dir: d.Dir}] = disks[name]
@@ -122,7 +122,7 @@ func (r GarbageRule) IsDue(vol *Volume) bool {
 	case vol.Entry.Coding != nil:
 		from = max(from, shardGarbageThreshold)
 	}
-	if vol.size() >= r.largeFrom { // patience raises the share, at most to patientThreshold
+	if vol.size() >= r.largeFrom { // patience moves the share towards patientThreshold
 		from += r.patience * (patientThreshold - from)
 	}
 	return vol.GarbageShare() >= from

@@ -18,7 +18,7 @@ func MayLackRoom(nodes []Node, losses int) bool {
 		}
 		for _, d := range n.Disks {
 			mostUsed = max(mostUsed, int64(d.AllB)-int64(d.FreeB))
-			leastRoom = min(leastRoom, roomBeside(d, smallestFiles))
+			leastRoom = min(leastRoom, roomBeside(d, minimalUploads))
 		}
 	}
 	return int64(losses)*mostUsed > leastRoom
@@ -77,7 +77,7 @@ func shortfall(v View, l loss) (withoutRoom, withoutNode int64) {
 			continue
 		}
 		holders := slices.DeleteFunc(volume.NodesOf(slices.Concat(e.InSync, e.Joining)), l.hits)
-		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, e), smallestFiles) }
+		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, e), minimalUploads) }
 		for _, h := range lost {
 			if hasEnoughCopies := e.Coding == nil && len(holders) >= e.Copies(); hasEnoughCopies {
 				break
