@@ -60,7 +60,7 @@ func (s *candidate) mayHold(spec volume.Spec) bool {
 // isStaying reports whether the node belongs to the cluster's future, even if it is down now.
 func (s *candidate) isStaying() bool { return !s.Drain.Node && !s.Replaced }
 
-// mayBecomeReady reports whether the node is down or starting, and is expected to take copies later.
+// mayBecomeReady reports whether the node is not ready, and is neither drained nor replaced.
 func (s *candidate) mayBecomeReady() bool { return !s.Ready && s.isStaying() }
 
 // hasFullDir reports whether any directory of the node is full.

@@ -66,7 +66,8 @@ func (d *draft) clearWayForCompaction() {
 
 // Compactable lists the volumes that have at least that share of garbage and may be compacted now, those with the most
 // garbage first. A volume may be compacted only with all its copies in sync and well, because a copy that misses a
-// compaction has to be copied whole (rule R13). Some damaged volumes need no garbage, see wantsCompaction.
+// compaction has to be copied whole (rule R13). Some damaged volumes need no garbage, see wantsCompaction. A volume
+// that HasDeadDamage may also lack copies.
 func Compactable(v View, share float64) []Volume {
 	c := newCandidates(v)
 	awaitsDrop := c.volumesAwaitingDrop(v.Strays)

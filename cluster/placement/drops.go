@@ -60,7 +60,7 @@ func canDoWithout(e *volume.Entry, s Stray) bool {
 		return false
 	case isNamedAgain:
 		return false
-	case s.Partial: // what an abandoned restore has left waits for nothing (rule R27)
+	case s.Partial: // what an abandoned restore has left does not wait for other copies (rule R27)
 		return true
 	case s.EarlierLife && e.Restoring != nil: // s is from before a restore that has not ended
 		return false

@@ -129,8 +129,9 @@ func (p *planner) copyOn(vol *Volume, node volume.NodeID) (best reportedCopy, ok
 	return best, ok
 }
 
-// isBetterOnNode reports whether to promote a instead of b, which is on the same node. A healthy copy beats any other,
-// unless that one is on a read-only disk, or has failed and has more data. Of two healthy copies the newer wins.
+// isBetterOnNode reports whether to promote a instead of b, which is on the same node. If b is on a read-only disk, it
+// stays the choice. Otherwise a healthy copy beats any other, unless that one has failed and has more data. Of two
+// healthy copies the newer wins.
 func isBetterOnNode(a, b *volume.CopyReport) bool {
 	switch {
 	case b.Frozen:

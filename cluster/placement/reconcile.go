@@ -218,7 +218,8 @@ func (vol *Volume) isOnFullDisk(h volume.Holder) bool {
 	return r != nil && r.NoRoom
 }
 
-// isNewOrExpired reports whether the volume e is not in use yet, or no longer. Such a volume gets no repairs or moves.
+// isNewOrExpired reports whether the volume e is not in use yet, or no longer.
+// Such a volume is not balanced, and its missing copies are not replaced.
 func isNewOrExpired(e *volume.Entry) bool {
 	return e.State == volume.StateNew || e.State == volume.StateExpired
 }

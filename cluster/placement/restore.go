@@ -142,8 +142,8 @@ func (p *restorePlanner) judge(b cluster.RestoreVolume) (o cluster.RestoreOutcom
 	return o, false
 }
 
-// judgeNumber decides about the volume b of a backup by what its number means in this cluster. decided is false if the
-// number is free for b, which then needs new copies.
+// judgeNumber decides about the volume b of a backup by what its number means in this cluster. decided is false if b
+// needs new copies: its number is free or is given up, or its unfinished restore must start over.
 func (p *restorePlanner) judgeNumber(b cluster.RestoreVolume) (o cluster.RestoreOutcome, decided bool) {
 	if isGivenUp := p.req.Yielding[b.Volume] || p.reuses(b); isGivenUp { // by the volume that has or had the number
 		return o, false
