@@ -97,27 +97,28 @@ func (r *run) historyOf(ctx context.Context, key string) (history []*version, _ 
 	return r.historyOfHidden(ctx, key)
 }
 
-// historyOfHidden returns the current version of a key that no listing shows. It notes a finding if the source lacks
-// the key, or if older versions may stay behind.
+// historyOfHidden returns the current version of a key that no listing shows, as a history of one. If the source lacks
+// the key, it notes that, and returns none. In a bucket with versions, it notes that older ones cannot be found.
 func (r *run) historyOfHidden(ctx context.Context, key string) ([]*version, error) {
-	named := &metadata.Object{Key: key}
-	stored, err := r.find(ctx, named)
+	onlyKey := &metadata.Object{Key: key}
+	stored, err := r.find(ctx, onlyKey)
 	if err != nil {
 		return nil, err
 	}
-	e, exists, err := r.Source.entryOfCurrent(ctx, key, stored)
+	current, exists, err := r.Source.entryOfCurrent(ctx, key, stored)
 	if err != nil {
 		return nil, err
 	}
 	if !exists {
-		r.note(NotFound, named, "")
+		r.note(NotFound, onlyKey, "")
 		return nil, nil
 	}
 	if r.Versioned {
-		r.note(OnlyCurrent, named, "")
-		e.LastModified = e.timeNotBelow(stored)
+		r.note(OnlyCurrent, onlyKey, "")
+		current.LastModified = current.timeNotBelow(stored)
 	}
-	asListed := r.Source.list(r.Versioned, key).takeEntry(e) // this sends no request, and gives it an id and a place
+	// This listing sends no request. It only makes a version of the entry, as it would of a listed one.
+	asListed := r.Source.list(r.Versioned, key).takeEntry(current)
 	return []*version{asListed}, nil
 }
 

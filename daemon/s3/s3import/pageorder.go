@@ -8,18 +8,20 @@ import (
 
 func (e entry) isMarker() bool { return e.XMLName.Local == "DeleteMarker" }
 
-// arrange returns the entries of a page by key, each version once, and the current version of each key first. It
-// otherwise keeps the source's order, since times do not tell that order. continuedKey is the last key of the page
-// before, whose current version has been listed already.
+// arrange repairs the order of a page of the source's listing. In the result each version appears once, the versions of
+// a key are together, and the current one is their first. It otherwise keeps the source's order, since times do not
+// tell that order. continuedKey is the last key of the page before, whose current version has been listed already.
 func arrange(entries []entry, continuedKey string) []entry {
 	entries = withoutRepeats(entries)
-	isSplit := hasAllMarkersFirst(entries)
-	if isSplit && !slices.IsSortedFunc(entries, compareAsFolders) {
+	areMarkersFirst := hasAllMarkersFirst(entries)
+	// An old MinIO lists all delete markers first, apart from their keys' versions. A page in SeaweedFS's order has
+	// each key's entries together already, and keeps that order.
+	if areMarkersFirst && !slices.IsSortedFunc(entries, compareAsFolders) {
 		slices.SortStableFunc(entries, compareKeys)
 	}
 	for rest := entries; len(rest) > 0; {
 		history := firstHistory(rest)
-		if isSplit {
+		if areMarkersFirst {
 			sinkMarkers(history)
 		}
 		if history[0].Key != continuedKey {
@@ -63,7 +65,7 @@ func firstHistory(entries []entry) []entry {
 
 func compareKeys(a, b entry) int { return cmp.Compare(a.Key, b.Key) }
 
-// compareAsFolders is the order of SeaweedFS.
+// compareAsFolders compares keys folder by folder, as SeaweedFS does. So a/b comes before a-b.
 func compareAsFolders(a, b entry) int {
 	return slices.Compare(strings.Split(a.Key, "/"), strings.Split(b.Key, "/"))
 }
@@ -98,7 +100,7 @@ func (e entry) isVersionNewerThan(other entry) bool {
 // raiseLatest moves the entry that the source calls the latest to the start of its key's history.
 func raiseLatest(history []entry) {
 	isLatest := func(e entry) bool {
-		// SeaweedFS calls an old null version the latest too.
+		// SeaweedFS calls each null version the latest, even one that is older than the first entry.
 		isOldNull := e.VersionID == "null" && e.LastModified.Before(history[0].LastModified)
 		return e.IsLatest && !isOldNull
 	}

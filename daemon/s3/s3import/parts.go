@@ -28,28 +28,29 @@ type part struct {
 	read     sums              // of what the master has stored
 }
 
-// copyParts copies the version as an upload in parts, or goes on with an upload that was interrupted. ofETag and count
-// are the MD5 and the number of parts in the version's ETag.
-func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, count int) error {
-	whole, err := t.Source.head(ctx, http.MethodHead, &t.Object)
+// copyParts copies the version as an upload in parts, or goes on with an upload that was interrupted. ofETag is the MD5
+// in the version's ETag, or nil, and partCount is the number of parts that the ETag states. It notes a finding if the
+// copy has other parts than the original, or if its bytes do not give the ETag.
+func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, partCount int) error {
+	answer, err := t.Source.head(ctx, http.MethodHead, &t.Object)
 	if err != nil {
 		return err
 	}
-	if err := t.takeHeader(ctx, whole.Header); err != nil {
+	if err := t.takeHeader(ctx, answer.Header); err != nil {
 		return err
 	}
-	t.Checksum = checksumOf(whole.Header)
-	parts, isRecut, err := t.planParts(ctx, count)
+	t.Checksum = checksumOf(answer.Header)
+	parts, isRecut, err := t.planParts(ctx, partCount)
 	if err != nil {
 		return err
 	}
-	if isRecut && t.Checksum.Composite { // it fits only the source's parts
+	if isRecut && t.Checksum.Composite { // a checksum of the parts' checksums fits only the source's parts
 		t.Checksum = metadata.Checksum{}
 	}
 	if err := t.uploadParts(ctx, parts, ofETag); err != nil {
 		return err
 	}
-	isETagOfBytes := ofETag != nil && !hasOpaqueETag(whole.Header)
+	isETagOfBytes := ofETag != nil && !hasOpaqueETag(answer.Header)
 	if isRecut {
 		t.note(OtherParts, &t.Object, "")
 	} else if isETagOfBytes && !giveETag(parts, ofETag) {
@@ -86,8 +87,8 @@ func (t *transfer) planParts(ctx context.Context, count int) (parts []part, isRe
 	return parts, false, nil
 }
 
-// fillAndComplete stores the parts, and completes the upload. If the ETag does not confirm their bytes, a second read
-// must.
+// fillAndComplete stores the parts, verifies them, and completes the upload. If the parts' MD5s give ofETag, the MD5 in
+// the version's ETag, their bytes are right. Otherwise it reads each part a second time, and compares.
 func (t *transfer) fillAndComplete(
 	ctx context.Context, u *admincall.ImportedUpload, parts []part, ofETag *[md5.Size]byte,
 ) error {
@@ -109,6 +110,8 @@ func (t *transfer) fillAndComplete(
 }
 
 // bringPart stores a part, unless the upload has it from an earlier pass. Either way it sets p.read to the part's sums.
+// If the bytes lack the checksum that the source states, nothing is stored, and either the read or that checksum is
+// wrong. verifyPart then stores the part, from two further reads that must agree.
 func (t *transfer) bringPart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part) error {
 	if stored, ok := u.Stored[number]; ok && stored.Size == p.size {
 		p.read.md5 = stored.MD5
@@ -120,20 +123,21 @@ func (t *transfer) bringPart(ctx context.Context, u *admincall.ImportedUpload, n
 	}
 	var anyMD5 [md5.Size]byte
 	err := t.writePart(ctx, u, number, p, anyMD5)
-	if errors.Is(err, errChecksum) { // the read or the source's checksum is wrong, and further reads decide which
+	if errors.Is(err, errChecksum) {
 		t.count(Counts{CopiedBytes: p.size}) // verifyPart expects a part that is counted already
 		return t.verifyPart(ctx, u, number, p)
 	}
 	return err
 }
 
-// giveETag reports whether the MD5s of the parts, hashed together, are ofETag. That is the MD5 in an ETag, or nil.
+// giveETag reports whether the parts give the version's ETag, which is the MD5 of their MD5s. ofETag is the MD5 in that
+// ETag, or nil if it has none.
 func giveETag(parts []part, ofETag *[md5.Size]byte) bool {
 	return ofETag != nil && digestOfParts(parts) == *ofETag
 }
 
-// partsAtSource asks the source for each of the version's count parts. It returns nil if the source does not tell them,
-// or if they do not add up to the version, as when their numbers have gaps.
+// partsAtSource asks the source for the size and the checksum of each of the version's count parts. It returns nil and
+// no error if the source does not tell them, or if they do not add up to the version, as when their numbers have gaps.
 func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, _ error) {
 	var start int64
 	method := http.MethodHead
@@ -149,7 +153,8 @@ func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, 
 		}
 		size := resp.ContentLength
 		ignoresNumber := count > 1 && size == t.Size
-		if ignoresNumber && method == http.MethodHead { // SeaweedFS heeds the number only for GET
+		if ignoresNumber && method == http.MethodHead {
+			// SeaweedFS heeds the number only for GET. So ask for the same part again, and for the rest, by GET.
 			method = http.MethodGet
 			continue
 		}
@@ -217,8 +222,9 @@ func (t *transfer) writePart(
 	})
 }
 
-// verifyPart reads a stored part from the source a second time. If the two reads differ, it stores the part anew, from
-// a third read that must agree with the second.
+// verifyPart reads a part from the source a second time, and compares that with the first read, whose sums are in
+// p.read. If they differ, it stores the part anew, from a third read that must agree with the second. The part's bytes
+// must be counted as copied already.
 func (t *transfer) verifyPart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part) error {
 	second, err := t.Source.digest(ctx, &t.Object, p.span, t.algorithmOf(p))
 	if err != nil {

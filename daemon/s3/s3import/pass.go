@@ -119,7 +119,7 @@ func newRun(p Pass, fail context.CancelCauseFunc) *run {
 		named:        map[string]bool{},
 		checkpointed: make(chan time.Time, 1),
 	}
-	r.checkpointed <- time.Time{}
+	r.checkpointed <- time.Time{} // there was no checkpoint yet, so the first one is due at once
 	for _, key := range p.Keys {
 		r.named[key] = true
 	}
@@ -133,8 +133,8 @@ func (r *run) work() {
 	}
 }
 
-// checkpoint gives the findings so far to r.Checkpoint, at most once in checkpointTime. It is called before each
-// change.
+// checkpoint gives the findings so far to r.Checkpoint, which saves them, but at most once in checkpointTime. It is
+// called before each change of the bucket. If saving fails, the pass ends.
 func (r *run) checkpoint() {
 	last := <-r.checkpointed // the channel serves as a lock, so other workers wait for this checkpoint
 	if r.Checkpoint != nil && time.Since(last) >= checkpointTime {
@@ -159,11 +159,13 @@ func (r *run) start(ctx context.Context, o *metadata.Object, do func() error) {
 	}
 }
 
-// handleFailure turns an error that concerns only this version into a finding. Any other error ends the pass.
+// handleFailure deals with an error in the work for the version o. If the error concerns only this version, it becomes
+// a finding for the report, and the pass goes on. Any other error ends the pass.
 func (r *run) handleFailure(ctx context.Context, o *metadata.Object, err error) {
 	kind := kindOf(err)
 	concernsAll := kind == ""
-	if !concernsAll && isTransient(err) { // the version is damaged, or the whole source is down
+	if !concernsAll && isTransient(err) {
+		// The retries have not helped. Either this version is damaged, or the whole source is down.
 		concernsAll = r.Source.checkAlive(ctx) != nil
 	}
 	if concernsAll {

@@ -59,8 +59,9 @@ func (m *Import) readRecord(ctx context.Context, b *Bucket) (r record, text stri
 	return r, text, err
 }
 
-// changeRecord reads the bucket's record, applies change, and stores the result. It reads the record anew each time,
-// because --compare and --follow may run side by side.
+// changeRecord reads the bucket's record, applies change, stores the result, and updates b's copy of it. It reads the
+// record anew each time, because --compare and --follow may run side by side. A run for all buckets also records which
+// other buckets it has not begun.
 func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*record)) error {
 	r, oldText, err := m.readRecord(ctx, b)
 	if err != nil {
@@ -86,7 +87,8 @@ func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*recor
 // isForAllBuckets reports whether the operator has named no bucket.
 func (m *Import) isForAllBuckets() bool { return len(m.Names) == 0 }
 
-// save records how far a pass has come.
+// save records how far a pass has come; isWhole says that it has reached its end. That outdates the number of versions
+// left to copy, which saveCount has recorded, so save clears it.
 func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWhole bool) error {
 	return m.changeRecord(ctx, b, func(r *record) {
 		r.Findings, r.IsWhole, r.Behind = findings, isWhole, 0
@@ -119,7 +121,8 @@ func (m *Import) listLacking() (names []string) {
 }
 
 // saveProblems records those checks of the bucket that have found a problem, for a later finish without the source.
-// They replace the bucket's earlier problems. The problems that concern all buckets stay.
+// They replace the bucket's earlier problems. The problems that concern all buckets stay. It also records b.surplus,
+// the sentence about a count of MinIO that was too high, if there is one.
 func (m *Import) saveProblems(ctx context.Context, b *Bucket, checks []Check) error {
 	var problems []Check
 	for _, c := range checks {
@@ -129,8 +132,8 @@ func (m *Import) saveProblems(ctx context.Context, b *Bucket, checks []Check) er
 	}
 	isOfOneBucket := func(c Check) bool { return c.Bucket != "" }
 	return m.changeRecord(ctx, b, func(r *record) {
-		shared := slices.DeleteFunc(r.Problems, isOfOneBucket)
-		r.Problems = append(problems, shared...)
+		ofAllBuckets := slices.DeleteFunc(r.Problems, isOfOneBucket)
+		r.Problems = append(problems, ofAllBuckets...)
 		r.Surplus = cmp.Or(b.surplus, r.Surplus)
 	})
 }
@@ -226,20 +229,22 @@ func withEarlier(checks []Check, old Check) []Check {
 const LastSaveTime = 3 * time.Second
 
 // runRecorded makes a pass that changes the bucket, and keeps the bucket's record up to date. While the pass makes
-// changes, the record says that it is not whole, in case the command is killed.
+// changes, the record says that the pass has not reached its end, in case the command is killed.
 func (m *Import) runRecorded(ctx context.Context, b *Bucket, p Pass, round Round) (Counts, error) {
 	p.Checkpoint = func(found []Findings) error { return m.saveMidway(ctx, b, found) }
 	if err := m.recall(ctx, b); err != nil {
 		return Counts{}, err
 	}
-	// Later passes mark the record only at their first change, so Ctrl-C leaves it whole while --follow is idle.
+	// The first pass of a run records at once that it is under way. Later ones do so only before their first change,
+	// so that Ctrl-C during an idle pass of --follow does not make the import look incomplete.
 	isFirstPass := !b.isMeasured
 	if isFirstPass {
 		if err := m.saveMidway(ctx, b, nil); err != nil {
 			return Counts{}, err
 		}
 	}
-	p.Source.hasDamage.Store(b.Count(Failed) > 0)
+	hadUnreadableVersions := b.Count(Failed) > 0 // then failed reads are retried only briefly
+	p.Source.hasDamage.Store(hadUnreadableVersions)
 	result, err := p.Run(ctx)
 	isWhole := err == nil
 	b.record(result, round, isWhole)
@@ -253,8 +258,9 @@ func (m *Import) saveMidway(ctx context.Context, b *Bucket, found []Findings) er
 	return m.save(ctx, b, withFindings(b.Findings, found), isWhole)
 }
 
-// saveAfterPass records the findings of a pass that has ended. If the run was interrupted, it still tries that for
-// LastSaveTime.
+// saveAfterPass records the findings of a pass that has ended; isWhole says that it has reached its end. If the run was
+// interrupted, it still tries that for LastSaveTime. A pass that was interrupted before it changed anything leaves an
+// earlier whole pass valid.
 func (m *Import) saveAfterPass(ctx context.Context, b *Bucket, isWhole bool) error {
 	if ctx.Err() == nil {
 		return m.save(ctx, b, b.Findings, isWhole)
@@ -265,8 +271,8 @@ func (m *Import) saveAfterPass(ctx context.Context, b *Bucket, isWhole bool) err
 	return m.save(lastChance, b, b.Findings, isWhole || wasInterruptedWhileIdle)
 }
 
-// recall loads what earlier runs have recorded into the bucket, once. It leaves out the kinds of findings that this run
-// has found itself.
+// recall loads what earlier runs have recorded into b, once. It leaves out the kinds of findings that this run has
+// found itself, since those are newer.
 func (m *Import) recall(ctx context.Context, b *Bucket) (err error) {
 	if b.isRecalled {
 		return nil
@@ -344,10 +350,10 @@ func (m *Import) checkLacking(names []string) (checks []Check) {
 func (b *Bucket) checkEarlierRuns() Check {
 	c := Check{Name: "earlier runs", Bucket: b.Name, Outcome: NotRun}
 	lacksRecord := b.saved == ""
-	kept := b.Count(MassRemoval)
-	missing := b.Left + b.Unsettled // includes the kept ones
+	kept := b.Count(MassRemoval)    // versions that the source has lost, and that a pass has refused to remove
+	missing := b.Left + b.Unsettled // versions that no pass can bring, or that need another; includes the kept ones
 	switch {
-	case lacksRecord && b.needsRecord:
+	case lacksRecord && b.needsRecord: // the bucket is empty or was restored, so 0.5.0 does not explain the lack
 		c.Failed = true
 		c.Detail = "nothing shows that a pass has reached its end, so any number of versions may be missing"
 	case lacksRecord:

@@ -40,8 +40,8 @@ type sizes struct {
 	PeakBytes    int64 `json:"peak_bytes,omitempty"`
 }
 
-// isMassRemoval reports whether a pass removes most of the settled size, or removes anything after the source has lost
-// most of the peak size.
+// isMassRemoval reports whether a pass would remove too much. It would if it removes most of what the bucket had after
+// the last whole pass, or anything at all once the source has lost most of what the bucket had at its largest.
 func (s sizes) isMassRemoval(removed amount, listed listingSize) bool {
 	if removed.isMostOf(s.Settled, s.SettledBytes) {
 		return true
@@ -49,17 +49,19 @@ func (s sizes) isMassRemoval(removed amount, listed listingSize) bool {
 	return removed.versions > 0 && s.hasLostMostOfPeak(removed, listed)
 }
 
-// hasLostMostOfPeak reports whether the source has lost over half of the most that the bucket has had, and more than
-// a few versions.
+// hasLostMostOfPeak reports whether the source has lost over half of what the bucket had at its largest, and more than
+// a few versions. removed is what the pass would remove, and listed is what the source lists now.
 func (s sizes) hasLostMostOfPeak(removed amount, listed listingSize) bool {
+	// New versions at the source can hide lost ones from the difference, so at least the removed ones count as lost.
 	lost := amount{
-		versions: max(s.Peak-listed.versions, removed.versions), // new versions may make up for lost ones
+		versions: max(s.Peak-listed.versions, removed.versions),
 		bytes:    s.PeakBytes - listed.bytes,
 	}
 	if lost.isMostOf(s.Peak, s.PeakBytes) {
 		return true
 	}
-	// A null marker takes the place of the version that it destroys, so that loss shows only in the bytes.
+	// With suspended versioning, a delete marker destroys the version with the id null, and takes its place in the
+	// listing. Such a loss shows only in the bytes.
 	lostWithMarkers := lost.versions + listed.nullMarkers
 	return lostWithMarkers > fewRemovals && lost.bytes > s.PeakBytes/2
 }
@@ -72,9 +74,9 @@ func (a amount) isMostOf(versions, bytes int64) bool {
 	return a.versions > versions/2 || a.bytes > bytes/2
 }
 
-// guardRemovals protects the bucket against a mass removal in its next pass: it sets p.IsMassRemoval, and b.sizes, by
-// which that judges. A bucket that weedd does not have yet gets no guard. Nor does the first whole pass, if the
-// operator has allowed a removal.
+// guardRemovals keeps the next pass from removing most of the bucket, of which weedd may have the only copy. It sets
+// p.IsMassRemoval, and b.sizes, by which that judges. A bucket that weedd does not have yet gets no guard. With
+// --allow-mass-removal, there is none until one pass of this run has reached its end.
 func (m *Import) guardRemovals(ctx context.Context, b *Bucket, p *Pass) error {
 	isAllowed := m.AllowsMassRemoval && !b.isCopied
 	if isAllowed || b.stored == nil {
@@ -86,7 +88,8 @@ func (m *Import) guardRemovals(ctx context.Context, b *Bucket, p *Pass) error {
 		return err
 	}
 	b.sizes = earlier.sizesWith(b.stored.Usage)
-	if hasKeptVersions(b.Findings) || hasKeptVersions(earlier.Findings) { // only the operator lets those go
+	if hasKeptVersions(b.Findings) || hasKeptVersions(earlier.Findings) {
+		// Only the operator may let go what an earlier pass has refused to remove. So even a small removal is refused.
 		p.IsMassRemoval = removesAnything
 	} else {
 		p.IsMassRemoval = b.sizes.isMassRemoval
@@ -116,8 +119,11 @@ func (r record) sizesWith(now metadata.Usage) sizes {
 	return s
 }
 
-// decideOnKeeping sets s.areKept if the pass would make a mass removal. hasEnded says that the source's listing has
-// reached its end.
+// decideOnKeeping sets s.areKept if the pass would make a mass removal. Then all strays, the versions that only weedd
+// lists, stay for the rest of the pass. hasEnded says that the source's listing has reached its end.
+//
+// The exact answer costs a second pass. That is skipped if the size of the source's whole listing is known, and
+// removing all waiting strays would be harmless.
 func (s *strays) decideOnKeeping(ctx context.Context, hasEnded bool) error {
 	if s.IsMassRemoval == nil || s.areKept {
 		return nil
@@ -127,8 +133,8 @@ func (s *strays) decideOnKeeping(ctx context.Context, hasEnded bool) error {
 		s.listed = listingSize{soFar.listed(), s.nullMarkers}
 	}
 	removedAtWorst := soFar.removed().plus(s.waitingAmount())
-	isListedKnown := hasEnded || s.areCounted
-	isSurelyHarmless := isListedKnown && !s.IsMassRemoval(removedAtWorst, s.listed)
+	isListingSizeKnown := hasEnded || s.hasMadeTrial
+	isSurelyHarmless := isListingSizeKnown && !s.IsMassRemoval(removedAtWorst, s.listed)
 	if isSurelyHarmless {
 		return nil
 	}
@@ -147,7 +153,7 @@ func (s *strays) decideByTrial(ctx context.Context, removedSoFar amount) error {
 		removed = removed.plus(removedSoFar)
 	}
 	s.listed = listingSize{trial.listed(), trial.nullMarkers}
-	s.areCounted = true
+	s.hasMadeTrial = true
 	s.areKept = s.IsMassRemoval(removed, s.listed)
 	return nil
 }

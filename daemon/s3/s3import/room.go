@@ -42,7 +42,8 @@ func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, erro
 	return roomIn(view, bytes, copies), nil
 }
 
-// askCopiesOfObjects returns how many copies the cluster makes of a new object.
+// askCopiesOfObjects returns how many copies the cluster makes of a new object. It asks for the replication of the
+// collection that holds the store's blobs; if that has none of its own, the cluster's default applies.
 func askCopiesOfObjects(ctx context.Context, c *admin.Cluster, view cluster.View) (int, error) {
 	s3 := cmp.Or(view.S3, &cluster.ViewS3{})
 	question := cluster.Replication{Collection: volume.ReservedCollection(s3.Store)}
@@ -69,16 +70,18 @@ func roomIn(view cluster.View, bytes int64, copies int) Room {
 	return room
 }
 
-// roomFor says whether the free bytes of the nodes hold so many whole copies. It leaves a tenth of them in reserve.
+// roomFor says whether the nodes have room for so many copies of so many bytes. It leaves a tenth of each node's free
+// bytes in reserve.
 func roomFor(bytes int64, copies int, nodes []cluster.ViewNode) Room {
-	room, usable := Room{Bytes: bytes, Copies: copies}, int64(0)
+	room := Room{Bytes: bytes, Copies: copies}
+	var usableBytes int64
 	for _, n := range nodes {
 		free := freeBytesOf(n)
 		room.Free += free
 		reserve := free / 10
-		usable += min(free-reserve, bytes) // a host holds one copy at most
+		usableBytes += min(free-reserve, bytes) // a host holds one copy at most
 	}
-	room.Fits = usable >= bytes*int64(copies)
+	room.Fits = usableBytes >= bytes*int64(copies)
 	return room
 }
 

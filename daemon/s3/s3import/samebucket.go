@@ -30,7 +30,8 @@ func (m *Import) readDate(ctx context.Context, b *Bucket) error {
 	return err
 }
 
-// checkDrained returns nil if the source's empty bucket is known to be the one that was copied.
+// checkDrained is asked when the source lists nothing. It returns nil if the source's bucket is still the one that was
+// copied, by its date of creation, so that it was really emptied. Otherwise the error tells the operator what to do.
 func (m *Import) checkDrained(ctx context.Context, b *Bucket) error {
 	if err := m.readDate(ctx, b); err != nil {
 		return err
@@ -54,8 +55,8 @@ func (b *Bucket) checkSame(ctx context.Context, source *Source) error {
 	return b.checkSameDespiteDate(ctx, source)
 }
 
-// checkSameDespiteDate is for a bucket with a new date of creation. It returns errCreatedAnew if only weedd has
-// versions from before that date.
+// checkSameDespiteDate is checkSame for a source whose bucket has a new date of creation. It returns errCreatedAnew if
+// weedd has versions from before that date, and the source has none.
 func (b *Bucket) checkSameDespiteDate(ctx context.Context, source *Source) error {
 	created := b.created.Truncate(time.Second) // some listings have only seconds
 	oldest, err := b.findOldest(ctx, source, created)
@@ -68,9 +69,9 @@ func (b *Bucket) checkSameDespiteDate(ctx context.Context, source *Source) error
 	return b.failIfStoredBefore(ctx, created, errCreatedAnew)
 }
 
-// checkSameWithoutDate is for a source that does not tell when its bucket was created. The bucket may then be as young
-// as its oldest version, so this returns errMayBeAnew if weedd has an older one. An empty bucket passes, and is left to
-// checkDrained.
+// checkSameWithoutDate is checkSame for a source that does not tell when its bucket was created. The bucket is the same
+// if it has a version from before the date of creation of weedd's copy. Otherwise it may be as young as its oldest
+// version, so this returns errMayBeAnew if weedd has an older one. An empty bucket passes, and is left to checkDrained.
 func (b *Bucket) checkSameWithoutDate(ctx context.Context, source *Source) error {
 	copyCreated := b.stored.Created.Truncate(time.Second) // some listings have only seconds
 	oldest, err := b.findOldest(ctx, source, copyCreated)

@@ -85,7 +85,8 @@ var sourceSettings = []sourceSetting{
 	{query: "logging", topic: "logging", take: leave("s3.audit_log records the requests to all buckets.")},
 }
 
-// read fills s, which has the bucket's name and the store's active key.
+// read fills s with the settings of the source's bucket, and with notes on what is not imported or will behave
+// differently. The caller has set the bucket's name and the store's active encryption key in s.
 func (s *settings) read(ctx context.Context, source *Source, server s3client.Options) error {
 	for _, setting := range sourceSettings {
 		s.topic = setting.topic
@@ -131,6 +132,8 @@ func (s *settings) takeDocument(setting sourceSetting, document []byte) error {
 	return nil
 }
 
+// leaveOut notes why a setting is not imported. If the setting may restrict access, no later one that gives access is
+// imported either.
 func (s *settings) leaveOut(setting sourceSetting, why string) {
 	s.lacksGuard = s.lacksGuard || setting.guards
 	s.note("This setting does not come. %s", why)
@@ -205,7 +208,7 @@ func leave(advice string) taker {
 	return func(*settings, []byte) (bool, error) { return false, sentence(advice) }
 }
 
-// takeVersioning takes the state of versioning, and notes further options that weedd lacks.
+// takeVersioning takes the state of versioning. If the document has further options that weedd lacks, it notes that.
 func (s *settings) takeVersioning(document []byte) (comes bool, _ error) {
 	var d struct {
 		XMLName xml.Name `xml:"VersioningConfiguration"`
@@ -245,7 +248,8 @@ func (s *settings) takeLock(document []byte) (comes bool, _ error) {
 	return true, nil
 }
 
-// takeACL takes the ACL public-read, if the other settings allow it. A private ACL needs nothing, and no other comes.
+// takeACL imports the bucket's ACL if that is public-read, and the other settings allow it. A private ACL needs
+// nothing, and any other only gets a note. comes reports whether an ACL was imported.
 func (s *settings) takeACL(document []byte) (comes bool, _ error) {
 	acl, err := parseACL(document)
 	if err != nil {
@@ -308,7 +312,8 @@ func (s *settings) takeLifecycle(document []byte) (comes bool, _ error) {
 	return true, nil
 }
 
-// supportedRules parses each lifecycle rule by itself. It returns those that can come, and notes the others.
+// supportedRules returns the lifecycle rules that can be imported, and notes why the others cannot. It parses each rule
+// in a document of its own, since the parser refuses a whole document for one bad rule.
 func (s *settings) supportedRules(document []byte) (rules []s3rules.LifecycleRule, _ error) {
 	var d struct {
 		XMLName xml.Name `xml:"LifecycleConfiguration"`
@@ -321,7 +326,7 @@ func (s *settings) supportedRules(document []byte) (rules []s3rules.LifecycleRul
 	if err := xml.Unmarshal(document, &d); err != nil {
 		return nil, err
 	}
-	overruled, err := lifecycle.FindOverruled(document)
+	refusalsByRule, err := lifecycle.FindOverruled(document)
 	if err != nil {
 		return nil, err
 	}
@@ -332,7 +337,7 @@ func (s *settings) supportedRules(document []byte) (rules []s3rules.LifecycleRul
 		alone := "<LifecycleConfiguration><Rule>" + r.Text + "</Rule></LifecycleConfiguration>"
 		parsed, err := lifecycle.Parse([]byte(alone))
 		if err == nil && s.isMinIO {
-			err = overruled[i] // at MinIO, an earlier rule may keep what this one would delete here
+			err = refusalsByRule[i] // at MinIO, an earlier rule may keep what this one would delete here
 		}
 		if err != nil {
 			s.note("No part of this rule comes. %s The rule: %s", reason(err), r.Text)
@@ -384,12 +389,14 @@ func (s *settings) takeWebsite(change metadata.UpdateBucket) error {
 	return nil
 }
 
-// takeEncryption takes the bucket's default encryption. If weedd's encryption is off, it warns instead.
+// takeEncryption imports the bucket's default encryption. If that is refused while weedd's encryption is off, it warns
+// that the bucket would be stored unencrypted.
 func (s *settings) takeEncryption(document []byte) (comes bool, _ error) {
-	marked := s.Bucket
-	marked.LikeMinIO = s.isMinIO // with this mark, the parser lets aws:kms stand for the store's key
-	change, err := buckets.Encryption.Parse(document, &marked)
-	if err != nil && s.ActiveKey.IsZero() {
+	bucket := s.Bucket
+	bucket.LikeMinIO = s.isMinIO // in such a bucket, the parser lets aws:kms stand for the store's key
+	change, err := buckets.Encryption.Parse(document, &bucket)
+	isEncryptionOff := s.ActiveKey.IsZero()
+	if err != nil && isEncryptionOff {
 		s.note("The source encrypts this bucket, but weedd would store it unencrypted. "+
 			"%s %s Do that before the import.", refusesSSE, reason(metadata.ErrEncryptionOff()))
 		return false, nil
@@ -408,10 +415,10 @@ func (s *settings) updateOf(b *metadata.Bucket) (change metadata.UpdateBucket, d
 	wanted.Owner, wanted.Grants, wanted.Quota = b.Owner, b.Grants, b.Quota
 	wanted.Replica, wanted.Notifications = b.Replica, b.Notifications
 	wanted.LikeMinIO, wanted.Expect = b.LikeMinIO, b.Expect
-	if !b.LikeMinIO { // then a master may be too old for NamedOriginsOnly
+	if !b.LikeMinIO { // a master may have been too old for LikeMinIO, and then does not know NamedOriginsOnly either
 		wanted.NamedOriginsOnly = b.NamedOriginsOnly
 	}
 	change = *b.UpdateTo(wanted)
-	change.Owner, change.Quota = nil, nil
+	change.Owner, change.Quota = nil, nil // nil leaves them as they are
 	return change, !b.HasSettingsOf(&wanted)
 }

@@ -13,13 +13,14 @@ import (
 
 const markTopic = "like MinIO"
 
-// begin creates weedd's bucket. One from MinIO is marked as like MinIO, unless a master is too old for that.
+// begin creates weedd's bucket for an import. A bucket from MinIO gets the setting LikeMinIO, which makes it behave as
+// it did there. If a master is too old for that setting, the bucket is created without it.
 func (s *settings) begin(
 	ctx context.Context, store admincall.Client, source string, created time.Time,
 ) (*admincall.ImportedBucket, error) {
 	create := metadata.CreateBucket{Created: created, LikeMinIO: s.isMinIO, NamedOriginsOnly: s.NamedOriginsOnly}
 	b, err := store.BeginImport(ctx, s.Name, source, create)
-	// An old master cannot read the command, and a new one refuses it on behalf of the old.
+	// An old master answers ErrBadRequest itself. A new one answers NotImplemented while another master is old.
 	isTooOld := errors.Is(err, volume.ErrBadRequest) || s3error.CodeOf(err) == s3error.NotImplemented
 	if s.isMinIO && isTooOld {
 		return store.BeginImport(ctx, s.Name, source, metadata.CreateBucket{Created: created})

@@ -14,27 +14,30 @@ import (
 	"weedd/daemon/s3/minio/miniopolicy"
 )
 
-// takePolicy takes each statement wholly, or not at all. If a denial cannot come, no allowance does.
+// takePolicy imports the bucket's policy; comes reports whether any of it is imported. It takes each statement wholly,
+// or not at all. If a denial cannot be taken, no allowance is. MinIO applies a bucket's policy only to visitors, the
+// clients without a key, so its statements may get a condition that limits them to those.
 func (s *settings) takePolicy(document []byte) (comes bool, _ error) {
 	statements, err := statementsOf(document)
 	if err != nil {
 		return false, err
 	}
-	isForVisitors := false // the statements must be limited to anonymous requests
+	mustLimitToVisitors := false
 	if s.isMinIO {
-		statements, isForVisitors = s.readAsMinIO(statements)
+		statements, mustLimitToVisitors = s.readAsMinIO(statements)
 	}
-	s.publicLeft = countPublic(statements) // until the policy has surely come
+	// Each allowance for everybody counts as left behind until the policy is set, so that the early returns are right.
+	s.publicLeft = countPublic(statements)
 	taken := s.takeStatements(statements)
 	if len(taken.all) == 0 {
 		return false, nil
 	}
-	if isForVisitors {
+	if mustLimitToVisitors {
 		if taken.all, err = forVisitors(taken.all); err != nil {
 			return false, err
 		}
 	}
-	hasChanged := isForVisitors || len(taken.all) < len(statements)
+	hasChanged := mustLimitToVisitors || len(taken.all) < len(statements)
 	if hasChanged {
 		document = policyOf(taken.all...)
 	}
@@ -42,7 +45,7 @@ func (s *settings) takePolicy(document []byte) (comes bool, _ error) {
 		return false, err
 	}
 	s.publicLeft -= countPublic(taken.all)
-	s.noteNewAccess(taken.hasAllowance(), isForVisitors)
+	s.noteNewAccess(taken.hasAllowance(), mustLimitToVisitors)
 	return true, nil
 }
 
@@ -58,13 +61,13 @@ func (s *settings) setPolicy(document []byte) error {
 	return nil
 }
 
-// readAsMinIO returns statements that give visitors what the originals give them at MinIO, and notes what visitors
-// lose. These are the originals themselves if they may stay. Otherwise they are a translation, and isForVisitors says
-// that the caller must limit it to anonymous requests.
+// readAsMinIO returns statements that give visitors, the clients without a key, what the originals give them at MinIO.
+// It notes the rights that visitors lose. It returns the originals themselves if they may stay. Otherwise it returns a
+// translation, and isForVisitors says that the caller must limit that to visitors.
 //
-// A policy may stay if it only allows, treats all callers alike, and gives no more here than at MinIO. A key then gains
-// only what it could have by not signing. Such a policy gets no limit, because "mc anonymous set none" reports success
-// without removing a statement that has a condition.
+// The originals may stay if they only allow, treat all callers alike, and give no more here than at MinIO. A key then
+// gains only what it could have by not signing. They are not limited to visitors, because the limit is a condition, and
+// "mc anonymous set none" reports success without removing a statement that has one.
 func (s *settings) readAsMinIO(originals []json.RawMessage) (_ []json.RawMessage, isForVisitors bool) {
 	visitors := miniopolicy.ForVisitors(s.Name, originals)
 	hasLock := s.Lock != nil
@@ -76,7 +79,8 @@ func (s *settings) readAsMinIO(originals []json.RawMessage) (_ []json.RawMessage
 	if needsTranslation {
 		return visitors.Statements, true
 	}
-	if s.Versioning != metadata.Unversioned && len(visitors.Lacking) > 0 {
+	lacksActionsForVersions := len(visitors.Lacking) > 0
+	if s.Versioning != metadata.Unversioned && lacksActionsForVersions {
 		s.noteClosedVersions(strings.Join(visitors.Lacking, ", "))
 	}
 	return originals, false
@@ -87,13 +91,14 @@ type takenStatements struct{ all, denials []json.RawMessage }
 
 func (t takenStatements) hasAllowance() bool { return len(t.all) > len(t.denials) }
 
-// takeStatements returns the statements that come, and notes the others.
+// takeStatements returns the statements that can be imported, and notes why the others cannot. If a denial or a setting
+// that restricts access is left out, it returns only denials, so that the bucket is not more open than at the source.
 func (s *settings) takeStatements(statements []json.RawMessage) (taken takenStatements) {
 	for _, text := range statements {
 		denies := !isAllowance(text)
 		if err := s.checkStatement(text); err != nil {
 			s.lacksGuard = s.lacksGuard || denies
-			why := strings.TrimPrefix(reason(err), "Statement 1: ")
+			why := strings.TrimPrefix(reason(err), "Statement 1: ") // it was checked alone, so the number would mislead
 			s.note("No part of this statement comes. %s The statement: %s", why, text)
 			continue
 		}
@@ -172,6 +177,7 @@ func forVisitors(statements []json.RawMessage) (limited []json.RawMessage, _ err
 // withVisitorCondition adds to a statement the condition that only anonymous requests meet: aws:userid is null.
 func withVisitorCondition(text json.RawMessage) (json.RawMessage, error) {
 	const operator, key = "Null", "aws:userid"
+	// The statement is decoded twice: elements keeps all of it as it is, and parsed opens its Condition for the change.
 	var elements map[string]json.RawMessage
 	var parsed struct {
 		Condition map[string]map[string]json.RawMessage // by operator, and then by key
@@ -195,7 +201,8 @@ var aboutCaller = regexp.MustCompile(`(?i)\$\{|"aws:user(id|name)"`)
 // it could give keys here what it gives nobody at MinIO.
 func isAboutCaller(statement json.RawMessage) bool { return aboutCaller.Match(statement) }
 
-// noteNewAccess says where the same policy may admit more here than at the source.
+// noteNewAccess notes how the imported policy may admit other callers here than at the source. isForVisitors says that
+// its statements were limited to anonymous requests.
 func (s *settings) noteNewAccess(hasAllowance, isForVisitors bool) {
 	if miniopolicy.DependsOnConnection(s.Policy) {
 		s.note("It %s", miniopolicy.ProxyWarning)
@@ -239,8 +246,9 @@ func policyOf(statements ...json.RawMessage) []byte {
 	return document
 }
 
-// checkStatement refuses a statement that weedd cannot evaluate, or that may allow more here than at the source. A
-// denial for named users passes, but may get a note.
+// checkStatement refuses a statement that weedd cannot evaluate, or that may allow more here than at the source. An
+// allowance for named users may, since their names can belong to other keys here. A denial for named users passes, with
+// a note unless the source is MinIO.
 func (s *settings) checkStatement(text json.RawMessage) error {
 	parsed, err := policy.Parse(s.Name, string(policyOf(text)))
 	if err != nil {

@@ -101,8 +101,9 @@ func AskAdmin(ctx context.Context, server s3client.Options, call string, query u
 	return answer, err
 }
 
-// identify fails if the source's address leads to weedd's own copy of the bucket, which an import would find complete.
-// finished is when that copy was finished, or zero. The headers in s.usual tell, so identify reads them first.
+// identify fails if the source's address leads to weedd's own copy of the bucket, since an import would then compare
+// that copy with itself. weedd marks such a bucket with a header, so identify first reads the bucket's headers into
+// s.usual. finished is when weedd's copy was finished, or zero.
 func (s *Source) identify(ctx context.Context, finished time.Time) error {
 	if err := s.readUsualHeaders(ctx); err != nil {
 		return err
@@ -145,8 +146,8 @@ func (s *Source) checkAlive(ctx context.Context) error {
 	return err
 }
 
-// ofVersion takes an error in reading a version. If the source is known to have damaged versions, it marks a transient
-// error as likelyDamage, so that Repeat soon gives up.
+// ofVersion returns an error from reading a version, prepared for Repeat. If the source is known to have damaged
+// versions, it marks a transient error as likelyDamage, so that Repeat soon gives up.
 func (s *Source) ofVersion(err error) error {
 	if isTransient(err) && s.hasDamage.Load() {
 		return likelyDamage{err}
@@ -187,6 +188,7 @@ func (s *Source) outcome(err error) error {
 	if refusal, ok := errors.AsType[*s3client.Refusal](err); ok {
 		return &sourceError{error: err, isTransient: refusal.MayPass()}
 	}
+	// There was no proper answer. A retry may help only if the address is known to lead to an S3.
 	isRightAddress := s.answered.Load() && !errors.Is(err, s3client.ErrNotS3)
 	return &sourceError{error: err, isTransient: isRightAddress}
 }

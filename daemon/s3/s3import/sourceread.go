@@ -86,27 +86,28 @@ func (s *Source) current(ctx context.Context, method, key string) (*metadata.Obj
 // span is some bytes of a version.
 type span struct{ start, size int64 }
 
-// read opens a span of a version. The caller closes the body.
-func (s *Source) read(ctx context.Context, o *metadata.Object, of span) (*download, error) {
-	if of.size == 0 && o.Size > 0 { // an empty part, which no range can name
+// read opens a span of a version. It asks for the checksum only if the span is the whole version. The caller closes the
+// body.
+func (s *Source) read(ctx context.Context, o *metadata.Object, wanted span) (*download, error) {
+	if wanted.size == 0 && o.Size > 0 { // an empty part, which no range can name
 		return &download{Response: &http.Response{Body: http.NoBody}}, nil
 	}
 	header := withChecksum
-	if of.size < o.Size {
-		lastByte := of.start + of.size - 1
-		header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", of.start, lastByte)}}
+	if wanted.size < o.Size {
+		lastByte := wanted.start + wanted.size - 1
+		header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", wanted.start, lastByte)}}
 	}
 	resp, err := s.open(ctx, http.MethodGet, o, header)
 	if err != nil {
 		return nil, err
 	}
 	statesLength := resp.ContentLength >= 0
-	if statesLength && resp.ContentLength != of.size {
+	if statesLength && resp.ContentLength != wanted.size {
 		resp.Body.Close()
-		err := fmt.Errorf("the source sends %d bytes in place of %d", resp.ContentLength, of.size)
+		err := fmt.Errorf("the source sends %d bytes in place of %d", resp.ContentLength, wanted.size)
 		return nil, &sourceError{error: err}
 	}
-	return &download{Response: resp, source: s, left: of.size}, nil
+	return &download{Response: resp, source: s, left: wanted.size}, nil
 }
 
 // digest returns the sums of a span. It retries after transient failures.

@@ -39,11 +39,13 @@ type strays struct {
 
 	replacedBy map[versionRef]*version // the delete markers that take the ids of waiting strays
 
-	areCounted, areKept bool        // see decideOnKeeping
-	listed              listingSize // of the source's whole listing, once that is known
+	areKept      bool        // removing them would be a mass removal, so all stay
+	hasMadeTrial bool        // a second pass that only counts has set listed
+	listed       listingSize // of the source's whole listing, once that is known
 }
 
-// add lets a stray wait. Once maxStrays new ones wait, it settles them, to bound the memory.
+// add lets a stray wait for a decision. To bound the memory, it settles the waiting ones once maxStrays have come since
+// the last time.
 func (s *strays) add(ctx context.Context, o *metadata.Object) error {
 	s.waiting[refOf(o)] = *o
 	if len(s.waiting) < s.undecided+maxStrays {
@@ -70,8 +72,8 @@ func (s *strays) forget(o *metadata.Object) {
 	delete(s.replacedBy, refOf(o))
 }
 
-// listedLate takes back a stray that the source has listed after all. If the stray no longer waits, settle may have
-// counted it as unlisted, and that is undone.
+// listedLate takes back a stray that the source has listed after all, out of order. If settle has decided about it
+// already, it may have counted it as one that the listing leaves out, and that is undone.
 func (s *strays) listedLate(o *metadata.Object) {
 	wasCounted := s.isSettled(refOf(o)) && !s.named[o.Key] // settle counts no key that the operator has named
 	if wasCounted && s.unlisted > 0 {
@@ -94,9 +96,10 @@ func (s *strays) finish(ctx context.Context) error {
 	return nil
 }
 
-// settle decides about the waiting strays. If removing them would be a mass removal, all stay. Otherwise it removes
-// those that the source has lost, and leaves the others to settlePresent. hasEnded says that the source's listing has
-// reached its end.
+// settle decides about the waiting strays: the versions of weedd that the source has not listed. If removing them would
+// be a mass removal, all stay. Otherwise it removes those that the source has lost, and leaves the others to
+// settlePresent. Only those that are still undecided go on waiting. hasEnded says that the source's listing has reached
+// its end.
 func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 	if len(s.waiting) > 0 && s.BeforeRemoval != nil {
 		if err := s.BeforeRemoval(); err != nil {
@@ -107,7 +110,7 @@ func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 		return err
 	}
 	if s.areKept {
-		s.keep()
+		s.keep() // this empties s.waiting, so nothing is removed below
 	}
 	present := s.removeGone(ctx)
 	undecided, err := s.settlePresent(ctx, present, hasEnded)
@@ -120,10 +123,12 @@ func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 	return ctx.Err()
 }
 
-// settlePresent decides about the strays that the source still has, which it gets by key. Such a stray may have moved:
-// its place in the history has changed, so weedd has a second copy of it. Only the whole listing shows which copy is
-// right. So such a stray is returned as undecided while the listing goes on, and is removed after the end if its other
-// copy stays. All other strays count as unlisted.
+// settlePresent decides about the strays that the source still has, although it has not listed them; present has them
+// by key. hasEnded says that the source's listing has reached its end.
+//
+// Such a stray may have moved: its place in the key's history has changed, so weedd has imported it a second time. Only
+// the whole listing shows which copy is right. So while the listing goes on, a stray with a second copy is returned as
+// undecided. After the end, it is removed if another copy stays. All other strays stay, and count as unlisted.
 func (s *strays) settlePresent(
 	ctx context.Context, present map[string][]metadata.Object, hasEnded bool,
 ) (undecided map[versionRef]metadata.Object, _ error) {
@@ -134,7 +139,7 @@ func (s *strays) settlePresent(
 			return nil, err
 		}
 		for _, o := range versions {
-			copies := copiesByID[o.SourceID]
+			copies := copiesByID[o.SourceID] // o is among them, but still waits, so only another can be settled
 			hasMoved := hasEnded && slices.ContainsFunc(copies, s.isSettled)
 			mayHaveMoved := !hasEnded && len(copies) > 1
 			switch {
@@ -169,7 +174,8 @@ func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 			continue
 		}
 		if o.Version == metadata.NullVersion {
-			o.SourceID = string(o.Version) // the stored one has no id if it came before the bucket got versioning
+			// The source must be asked for the id null, which a copy from before the bucket's versioning lacks.
+			o.SourceID = string(o.Version)
 		}
 		s.start(ctx, &o, func() error {
 			gone, err := s.isGone(ctx, &o)
@@ -205,7 +211,8 @@ func (s *strays) wasUndeletable(o *metadata.Object) bool {
 	return retention.Mode == metadata.Compliance && retention.Until.After(s.Source.client.Now())
 }
 
-// isGone reports whether the source confirms that it has lost a version.
+// isGone asks the source for a version, and reports whether the source confirms that it has lost it. It returns
+// errStrayStays if the source cannot be asked.
 func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
 	if hasID(o) && o.SourceID == "" {
 		// It was restored from a backup, which lacks the source's id, so the source cannot be asked.
@@ -215,7 +222,8 @@ func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
 	switch {
 	case err == nil, provesExistence(err):
 		return false, nil
-	case o.DeleteMarker && s3client.HasCode(err, "NoSuchKey"): // SeaweedFS says so of markers that it has
+	case o.DeleteMarker && s3client.HasCode(err, "NoSuchKey"):
+		// SeaweedFS gives this answer also for a marker that it has, so a listing of the key decides.
 		listed, err := s.mayBeListed(ctx, o)
 		return !listed, err
 	case isMissing(err):
@@ -252,7 +260,8 @@ func (s *strays) mayBeListed(ctx context.Context, o *metadata.Object) (listed bo
 		if err != nil {
 			return true, err
 		}
-		mayLackVersions := len(ofKey.restarted) > 0 // the rest of a key that is listed anew is left out
+		// If the source has begun to list a key a second time, the listing skips the rest of that key's versions.
+		mayLackVersions := len(ofKey.restarted) > 0
 		if mayLackVersions || slices.ContainsFunc(versions, isWanted) {
 			listed = true
 		}
@@ -275,11 +284,12 @@ func (s *strays) copiesOf(
 	if len(isWanted) == 0 {
 		return copies, nil
 	}
+	// weedd lists the newest version of a key first. So a listing after the latest possible time begins with the key.
 	startOfKey := &metadata.Object{Key: key, Version: metadata.VersionIDAt(latestPlace, 0)}
 	stored := storedListing{run: s.run, last: startOfKey, more: true}
 	for {
 		o, err := stored.peek(ctx)
-		if o == nil || o.Key != key {
+		if o == nil || o.Key != key { // o is nil at the end of the listing, and with an error
 			return copies, err
 		}
 		stored.skip()

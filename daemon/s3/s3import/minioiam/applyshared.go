@@ -22,8 +22,9 @@ type storedShared struct {
 
 func (r *run) admin() manage.Admin { return manage.Admin{Store: r.store, Caller: admin} }
 
-// readNaming reads the store's policies and groups, and returns which names they have taken. It returns nil if 0.5.0
-// has begun this import, since such an import goes on without named policies and groups.
+// readNaming reads the store's policies and groups, and returns which names they have taken. It returns nil if weedd
+// 0.5.0 has begun this import. That release gave each key copies of its policies instead of named policies and groups,
+// and the import goes on in that form.
 func (r *run) readNaming(ctx context.Context, keys []plannedKey) (*naming, error) {
 	names, err := r.readShared(ctx)
 	if err != nil {
@@ -33,11 +34,11 @@ func (r *run) readNaming(ctx context.Context, keys []plannedKey) (*naming, error
 	if hasImportedShared {
 		return names, nil
 	}
-	isBegunByOld, err := r.hasKeyWithCopies(ctx, keys)
+	isBegunByOldRelease, err := r.hasKeyWithCopies(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
-	if isBegunByOld {
+	if isBegunByOldRelease {
 		return nil, nil
 	}
 	return names, nil
@@ -77,8 +78,9 @@ func (n *names) add(name string, origin metadata.Imported, source string) {
 	}
 }
 
-// hasKeyWithCopies reports whether the store has a key from this source with policies of its own, as 0.5.0 made them.
-// Such a key has the source's tag, or else it looks imported and can hardly be from another source.
+// hasKeyWithCopies reports whether the store has a key from this source with policies of its own, as weedd 0.5.0 made
+// them. keys are those of the export. A key without the source's tag counts if it has the form that 0.5.0 gave it, and
+// either the export has its name or no other source has brought buckets.
 func (r *run) hasKeyWithCopies(ctx context.Context, keys []plannedKey) (bool, error) {
 	inExport := map[string]bool{}
 	for _, planned := range keys {
@@ -121,7 +123,7 @@ func (r *run) applyShared(ctx context.Context, s *shared) error {
 }
 
 // applyPolicy adds or updates a named policy, if compare says so, and reports it. nameAtMinIO may differ from the
-// planned name.
+// planned name. The policy counts as stale if it stays different from the source's.
 func (r *run) applyPolicy(ctx context.Context, nameAtMinIO string, planned metadata.NamedPolicy) error {
 	stored := r.shared.policies[planned.Name]
 	origin := metadata.Imported{Source: r.Source, Name: nameAtMinIO, Digest: digestOfPolicy(planned)}
@@ -134,6 +136,7 @@ func (r *run) applyPolicy(ctx context.Context, nameAtMinIO string, planned metad
 		return nil
 	}
 	_, err := r.admin().ChangePolicy(ctx, planned.Name, manage.Put, func(now *metadata.NamedPolicy) error {
+		// A new revision that has the planned origin is this same change, made already.
 		isChangedByOther := now.Revision != stored.Revision && now.Imported != origin
 		if isChangedByOther {
 			return errMeanwhile
@@ -158,6 +161,7 @@ func (r *run) applyGroup(ctx context.Context, nameAtMinIO string, planned metada
 		return nil
 	}
 	_, err := r.admin().ChangeGroup(ctx, planned.Name, manage.Put, func(now *metadata.Group) error {
+		// A new revision that has the planned origin is this same change, made already.
 		isChangedByOther := now.Revision != stored.Revision && now.Imported != origin
 		if isChangedByOther {
 			return errMeanwhile
@@ -170,9 +174,9 @@ func (r *run) applyGroup(ctx context.Context, nameAtMinIO string, planned metada
 
 var errMeanwhile = errors.New("somebody else has changed it meanwhile; repeat the import")
 
-// compare decides what becomes of a policy or a group, and returns its report. name is its name in the store. planned
-// is the origin that this run would give it, and stored is the origin that it has. Each origin has a digest of the
-// content as it was imported, while presentDigest is of the content that the store has now.
+// compare decides what becomes of a policy or a group, and returns its report. name is its name in the store. It
+// compares three digests of the content: planned.Digest of what the source has now, stored.Digest of what an earlier
+// import has stored, and presentDigest of what the store has now, which the operator may have edited.
 func (r *run) compare(kind, name string, planned, stored metadata.Imported, presentDigest string) Key {
 	report := Key{Name: name, Notes: notesOnRenaming(name, planned.Name)}
 	isMissing := stored == metadata.Imported{}

@@ -59,8 +59,8 @@ func (r *run) mayChange(k storedKey) bool {
 	return r.Follow && tagOf(k.Key, sourceTag) == r.Source && k.isUnedited()
 }
 
-// freeAccessKeys takes the access keys of a planned key away from the other keys that have them now. An access key
-// moves like that when a service account has got a policy of its own.
+// freeAccessKeys empties each other key that has one of the planned key's access keys, since two keys cannot have the
+// same one. An access key moves to another key when, for example, its service account has got a policy of its own.
 func (r *run) freeAccessKeys(ctx context.Context, planned plannedKey) error {
 	for _, a := range planned.Key.AccessKeys() {
 		holder := r.holders[a.ID]
@@ -74,8 +74,8 @@ func (r *run) freeAccessKeys(ctx context.Context, planned plannedKey) error {
 	return nil
 }
 
-// emptyKey takes all access keys and rights from a key, if this run may change it. The key gets back what it keeps when
-// its own plan is applied.
+// emptyKey takes all access keys and rights from a key, if this run may change it. If the export still has the key, the
+// run fills it again later, from its own plan.
 func (r *run) emptyKey(ctx context.Context, name string) error {
 	stored, err := r.read(ctx, name)
 	if err != nil {
@@ -84,16 +84,17 @@ func (r *run) emptyKey(ctx context.Context, name string) error {
 	if !r.mayChange(stored) {
 		return nil
 	}
+	// Each key needs a first access key, so it gets a new, hidden one.
 	empty := metadata.Key{Name: name, Hidden: true, Disabled: true}.WithFirst(metadata.NewAccessKey())
 	return r.put(ctx, metadata.PutKey{Key: empty, Whole: true}, disabled, &stored.Key)
 }
 
-// retireAll takes the store's keys that the export lacks, and retires those that have come from the source. It warns of
-// the others that have policies or groups.
-func (r *run) retireAll(ctx context.Context, keys map[string]metadata.Key) error {
-	var others []string
-	for _, name := range sortedNames(keys) {
-		mayBeImported := hasPoliciesOrGroups(keys[name]) || tagOf(keys[name], sourceTag) == r.Source
+// retireAll gets the store's keys that the export lacks, and retires those that have come from the source: it disables
+// them, or tells the operator to. It warns of the others that have policies or groups.
+func (r *run) retireAll(ctx context.Context, notInExport map[string]metadata.Key) error {
+	var notOfSource []string
+	for _, name := range sortedNames(notInExport) {
+		mayBeImported := hasPoliciesOrGroups(notInExport[name]) || tagOf(notInExport[name], sourceTag) == r.Source
 		if !mayBeImported {
 			continue
 		}
@@ -102,7 +103,7 @@ func (r *run) retireAll(ctx context.Context, keys map[string]metadata.Key) error
 			return fmt.Errorf("disable key %s: %w", name, err)
 		}
 		if !r.isOfSource(stored) {
-			others = append(others, name)
+			notOfSource = append(notOfSource, name)
 			continue
 		}
 		report, err := r.retire(ctx, stored)
@@ -111,9 +112,10 @@ func (r *run) retireAll(ctx context.Context, keys map[string]metadata.Key) error
 		}
 		r.result.Keys = append(r.result.Keys, report)
 	}
-	if len(others) > 0 {
+	if len(notOfSource) > 0 {
 		r.warn("These keys with policies are not in the export, and stay as they are: %s. "+
-			"If one is of a user that MinIO no longer has, run weedd s3 key remove NAME.", strings.Join(others, ", "))
+			"If one is of a user that MinIO no longer has, run weedd s3 key remove NAME.",
+			strings.Join(notOfSource, ", "))
 	}
 	return nil
 }

@@ -13,6 +13,10 @@ import (
 )
 
 // Export has what MinIO's users, service accounts, policies and groups become.
+//
+// The operator learns of differences in four ways. A note only informs. A warning says that somebody may do more here
+// than at MinIO, and a loss that somebody may do less. A doubt is a reason to import a key disabled, until the operator
+// has reviewed it.
 type Export struct {
 	assets   *assets
 	shared   *shared // nil if each key gets copies of its policies
@@ -37,7 +41,8 @@ type caller struct {
 	rights miniopolicy.Rights
 }
 
-// noteLosses notes the rights that a key or a service account loses, and remembers its policies for Whose.
+// noteLosses notes each right that a key or a service account has at MinIO, but not with these translated policies. It
+// also remembers the policies for Whose. who is the name with its kind, as in "key alice".
 func (e *Export) noteLosses(who string, rights ...miniopolicy.Policy) {
 	e.callers = append(e.callers, caller{who, rights})
 	for _, loss := range miniopolicy.Rights(rights).Losses() {
@@ -113,8 +118,9 @@ func translate(a *assets, names *naming) *Export {
 	return e
 }
 
-// planAccounts decides what each service account becomes. One that needs a review is planned as a key of its own. The
-// others become further access keys of their users, and are returned by user.
+// planAccounts decides what each service account becomes. One whose rights the export does not show is refused. One
+// that needs a review is planned as a key of its own, which can stay disabled until then. The others become further
+// access keys of their users, and are returned by user.
 func (e *Export) planAccounts() (inheriting map[string][]metadata.AccessKey) {
 	inheriting = map[string][]metadata.AccessKey{}
 	for _, name := range sortedNames(e.assets.accounts) {
@@ -144,9 +150,9 @@ func (e *Export) hasOldForm() bool { return e.shared == nil }
 
 func sortedNames[V any](byName map[string]V) []string { return slices.Sorted(maps.Keys(byName)) }
 
-// withTerms moves the expiry and the own policy of a service account into the terms of its access key. It returns those
-// terms, and the account with what is left. A policy that needs a review stays in the account, which then becomes a key
-// of its own.
+// withTerms moves the expiry and the own policy of a service account into the terms of its access key. It returns the
+// account without what has moved, and those terms. A policy that needs a review, or that terms cannot hold, stays in
+// the account, which then becomes a key of its own.
 func (e *Export) withTerms(name string, account serviceAccount) (serviceAccount, metadata.Terms) {
 	terms := metadata.Terms{ServiceAccount: true, Title: account.Name, Description: account.Description}
 	if terms.Check() != nil { // weedd refuses the title or the description
@@ -161,17 +167,18 @@ func (e *Export) withTerms(name string, account serviceAccount) (serviceAccount,
 	}
 	own := account.ownPolicy()
 	translation := miniopolicy.TranslateFor(account.Parent, name, *own)
-	withPolicy := terms
-	withPolicy.Policy, withPolicy.Original = translation.Text(), own.String()
-	if len(translation.Doubts) > 0 || withPolicy.Check() != nil {
+	termsWithPolicy := terms
+	termsWithPolicy.Policy, termsWithPolicy.Original = translation.Text(), own.String()
+	needsReview := len(translation.Doubts) > 0
+	if needsReview || termsWithPolicy.Check() != nil {
 		return account, terms
 	}
-	account.SessionPolicy, account.Claims = nil, nil
+	account.SessionPolicy, account.Claims = nil, nil // so ownPolicy finds none
 	e.noteOwnPolicy(name, translation)
 	if account.Status == "on" {
 		e.noteLosses("service account "+name, translation)
 	}
-	return account, withPolicy
+	return account, termsWithPolicy
 }
 
 // needsReviewAnyway reports whether a service account needs a review, however well its own policy can be translated.
@@ -197,8 +204,8 @@ func (account serviceAccount) expires() bool {
 	return account.Expiration != nil && account.Expiration.Unix() > 0
 }
 
-// noteOwnPolicy notes how the policy that narrows a service account differs from the one at MinIO. A note that is among
-// the policy's warnings becomes a warning of the export too.
+// noteOwnPolicy notes how the translation of a service account's own policy differs from the original. A note by which
+// the account may do more here also becomes a warning. So does a denial that no request can meet.
 func (e *Export) noteOwnPolicy(account string, p miniopolicy.Policy) {
 	notes, warnings := p.Notes, p.Warnings
 	asStored := metadata.KeyPolicy{Name: account, Text: p.Text()}
@@ -226,7 +233,8 @@ func (a *assets) isForeign(account serviceAccount) bool {
 	return len(account.Groups) > 0 || slices.ContainsFunc(sortedNames(account.Claims), isOfProvider)
 }
 
-// holderOfUser returns a user with its own policies and those of its groups, but without access keys.
+// holderOfUser returns a user with its own policies and those of its enabled groups, but without access keys. A
+// disabled group gives the user a doubt: a reason to keep its key disabled until the operator has reviewed it.
 func (a *assets) holderOfUser(name string) holder {
 	h := holder{name: name, isUser: true, disabled: a.users[name].Status != "enabled"}
 	attached := strings.Split(a.userPolicies[name].Policy, ",")
@@ -252,11 +260,12 @@ func (a *assets) holderOfUser(name string) holder {
 	return h
 }
 
-// holderOfAccount returns the key that a service account would get of its own. If the result has no doubts, the account
-// needs no such key, and can be an access key of its user.
+// holderOfAccount describes a service account as a key of its own: it has its parent's policies, narrowed by its own
+// policy. The caller needs that key only if the result has doubts, which are reasons for the operator to review it.
+// Otherwise the account can be an access key of its user.
 func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.AccessKey) holder {
 	h := holder{name: accessKey.ID}
-	var parent holder
+	var parent holder // stays empty for a parent that is no user; such a parent is taken for root
 	if _, isOfUser := a.users[account.Parent]; isOfUser {
 		parent = a.holderOfUser(account.Parent)
 		h.policies = parent.policies
@@ -340,16 +349,18 @@ func (e *Export) add(h holder) {
 	}
 }
 
-// isOwnerless reports whether the holder's keys get the setting --ownerless-buckets. All keys do, except that 0.5.0
-// gave it only to those that may create buckets.
+// isOwnerless reports whether the holder's keys get the setting --ownerless-buckets, with which a key does not own the
+// buckets that it creates. All keys get it, but in the form of 0.5.0 only those that may create buckets.
 func (e *Export) isOwnerless(h holder) bool { return !e.hasOldForm() || h.allows("s3:CreateBucket") }
 
-// addKey plans the holder's key number i, from 0, with the given access keys.
-func (e *Export) addKey(h holder, i int, accessKeys []metadata.AccessKey) {
-	name, notesOnName := h.nameOfKey(i)
-	copies, doubts := h.copiesOfPolicies()
-	rights := e.rightsOf(h, name, copies, doubts)
-	isFurtherKey := i > 0
+// addKey plans one key of a holder, with the given access keys. keyIndex counts from 0; a holder has several keys only
+// if its access keys do not fit into one. The key is disabled if the holder is, or if it has doubts: reasons for the
+// operator to review it first.
+func (e *Export) addKey(h holder, keyIndex int, accessKeys []metadata.AccessKey) {
+	name, notesOnName := h.nameOfKey(keyIndex)
+	policyCopies, doubtsWithCopies := h.copiesOfPolicies()
+	rights := e.rightsOf(h, name, policyCopies, doubtsWithCopies)
+	isFurtherKey := keyIndex > 0
 	if isFurtherKey && !e.hasOldForm() { // 0.5.0 enabled such a key without a review
 		rights.doubts = append(slices.Clone(rights.doubts), fmt.Sprintf(doubtOfFurtherKey, h.name))
 	}
@@ -365,7 +376,7 @@ func (e *Export) addKey(h holder, i int, accessKeys []metadata.AccessKey) {
 	state, notesOnState := h.stateOfKey(name, rights)
 	e.keys = append(e.keys, plannedKey{
 		Key: key, Policies: rights.own, Whole: true,
-		copies: copies,
+		copies: policyCopies,
 		notes:  slices.Concat(rights.doubts, notesOnName, notesOnState, rights.warnings),
 		doubts: rights.doubts,
 		state:  state,
@@ -434,7 +445,8 @@ const warningOfCopies = "Key %s has copies of its policies, and is in no group, 
 	"when you change a named policy or a group. weedd s3 key policy remove takes a copy away."
 
 // rightsOf returns the rights of one of the holder's keys. The key shares the named policies and groups if it can.
-// Otherwise it gets the copies of its policies, and the doubts that go with those.
+// Otherwise it gets copies of the holder's policies. copies and doubts, the reasons for a review, come from
+// copiesOfPolicies, and serve only in that second case.
 func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy, doubts []string) keyRights {
 	if s, can := e.share(h, keyName); can {
 		return keyRights{
@@ -460,10 +472,13 @@ func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy,
 	}
 }
 
+// noteLossesOfKey notes the rights that a key has at MinIO, but not here: those that the translation of its policies
+// drops, and all of them if the policies do not fit into one key.
 func (e *Export) noteLossesOfKey(name string, rights keyRights) {
-	e.noteLosses("key "+name, rights.inForce...)
-	if slices.ContainsFunc(rights.doubts, isAboutUnfit) {
-		e.losses = append(e.losses, "key "+name+LosesRight+unfit)
+	who := "key " + name
+	e.noteLosses(who, rights.inForce...)
+	if slices.ContainsFunc(rights.doubts, saysPoliciesDoNotFit) {
+		e.losses = append(e.losses, who+LosesRight+policiesDoNotFit)
 	}
 }
 
@@ -482,9 +497,10 @@ func (h holder) stateOfKey(name string, rights keyRights) (state string, notes [
 	return enabled, nil
 }
 
-const unfit = "It has no policies, because they do not fit into one key."
+// policiesDoNotFit begins the reason for the review of a key whose policies are too many or too long.
+const policiesDoNotFit = "It has no policies, because they do not fit into one key."
 
-func isAboutUnfit(doubt string) bool { return strings.HasPrefix(doubt, unfit) }
+func saysPoliciesDoNotFit(doubt string) bool { return strings.HasPrefix(doubt, policiesDoNotFit) }
 
 // copiesOfPolicies returns the holder's policies as those of a single key, sorted by name, and all reasons for a
 // review. If the policies do not fit into one key, it returns none, and that is a further reason.
@@ -497,7 +513,8 @@ func (h holder) copiesOfPolicies() (policies []metadata.KeyPolicy, doubts []stri
 		}
 	}
 	if err := metadata.CheckKeyPolicies(policies); err != nil {
-		return nil, append(doubts, unfit+" "+err.Error()+" Create shorter ones with mc admin policy, and attach them.")
+		const advice = "Create shorter ones with mc admin policy, and attach them."
+		return nil, append(doubts, policiesDoNotFit+" "+err.Error()+" "+advice)
 	}
 	slices.SortFunc(policies, func(a, b metadata.KeyPolicy) int { return strings.Compare(a.Name, b.Name) })
 	return policies, doubts
@@ -517,7 +534,8 @@ func (e *Export) noteDifferentActions(h holder) {
 	}
 }
 
-// noteStrangers reports the policies that are attached to users and groups of an identity provider.
+// noteStrangers notes each user and group that has policies at MinIO, but gets no key, because it belongs to an
+// identity provider.
 func (e *Export) noteStrangers(a *assets) {
 	for _, mappings := range []map[string]mapping{a.policiesOfUnknownUsers(), a.policiesOfUnknownGroups(), a.stsUsers} {
 		for _, name := range sortedNames(mappings) {

@@ -41,6 +41,7 @@ func tagOf(key metadata.Key, name string) string {
 	return ""
 }
 
+// otherTags returns a key's tags without the three in which an import notes the key's origin.
 func otherTags(key metadata.Key) []metadata.Pair {
 	return slices.DeleteFunc(slices.Clone(key.Tags), func(tag metadata.Pair) bool {
 		return tag.Name == sourceTag || tag.Name == stateTag || tag.Name == metadata.ImportDigestTag

@@ -60,7 +60,8 @@ func (s Server) Complete(ctx context.Context, e *Export) (*Export, error) {
 	return translate(e.assets, &naming{}), nil
 }
 
-// askExpiration returns nil if the server refuses to tell.
+// askExpiration returns when a service account expires, or the zero time or 1970 if it never does. It returns nil if
+// the server refuses for good to tell.
 func (s Server) askExpiration(ctx context.Context, account string) (*time.Time, error) {
 	encrypted, err := s.Ask(ctx, "info-service-account", url.Values{"accessKey": {account}})
 	if refusal, ok := errors.AsType[*s3client.Refusal](err); ok && !refusal.MayPass() {

@@ -56,7 +56,8 @@ type plannedPolicy struct {
 	translation miniopolicy.Policy
 }
 
-// planShared plans the policies and groups that fit the store's limits. The users of the others get copies.
+// planShared plans the named policies and the groups, which keys share. It leaves out those that break a limit of the
+// store; their users get copies of the policies instead.
 func (e *Export) planShared(n *naming) {
 	e.shared = &shared{policies: map[string]plannedPolicy{}, groups: map[string]metadata.Group{}}
 	e.planPolicies(&n.policies)
@@ -91,6 +92,8 @@ func (e *Export) planPolicies(n *names) {
 	}
 }
 
+// planGroups chooses the name that each of MinIO's groups gets in the store, and attaches its policies. It leaves out a
+// group whose policies are too many, or are not all planned. So planPolicies must have run.
 func (e *Export) planGroups(n *names) {
 	a := e.assets
 	for _, name := range sortedNames(a.groups) {
@@ -109,8 +112,8 @@ func (e *Export) planGroups(n *names) {
 	}
 }
 
-// attachedOf returns the policies of a mapping that exist at MinIO. fits says that a key or a group can have them all:
-// each comes as a named policy, and they are not too many.
+// attachedOf returns those of the policies that m names which exist at MinIO, by their names there. fits says that a
+// key or a group can have them all: each is planned as a named policy, and they are not too many.
 func (e *Export) attachedOf(m mapping) (attached []string, fits bool) {
 	for name := range strings.SplitSeq(m.Policy, ",") {
 		name = strings.TrimSpace(name)
@@ -138,24 +141,25 @@ type share struct {
 	translations     []miniopolicy.Policy // of all its policies
 }
 
-// share returns the named policies and groups that the key of a holder gets. ok is false if the key needs copies
-// instead: if the holder is no user, if one of its policies or groups does not come, or if there are too many. A
-// renamed key also needs copies of policies that depend on the user's name.
+// share returns the named policies and groups that the key of a holder gets. ok is false if the key needs copies of the
+// policies instead: if it is planned as in 0.5.0, if the holder is no user, if one of its policies or groups is not
+// imported, or if there are too many. A key whose name is not its user's also needs copies if a policy depends on that
+// name, as by ${aws:username}.
 func (e *Export) share(h holder, keyName string) (s share, ok bool) {
 	if e.hasOldForm() || !h.isUser {
 		return share{}, false
 	}
-	own, fits := e.attachedOf(e.assets.userPolicies[h.name])
+	ownPolicies, fits := e.attachedOf(e.assets.userPolicies[h.name])
 	if !fits {
 		return share{}, false
 	}
-	groups, ofGroups, allCome := e.sharedGroupsOf(h.name)
-	if !allCome || len(groups) > metadata.MaxGroupsOfKey {
+	groups, groupPolicies, areAllImported := e.sharedGroupsOf(h.name)
+	if !areAllImported || len(groups) > metadata.MaxGroupsOfKey {
 		return share{}, false
 	}
-	s = share{attached: e.shared.namesOf(own), groups: groups}
+	s = share{attached: e.shared.namesOf(ownPolicies), groups: groups}
 	isRenamed := keyName != h.name
-	for _, name := range sortedOnce(slices.Concat(own, ofGroups)) {
+	for _, name := range sortedOnce(slices.Concat(ownPolicies, groupPolicies)) {
 		p := e.shared.policies[name]
 		if isRenamed && p.translation.DependsOnName() {
 			return share{}, false
@@ -180,6 +184,8 @@ func (e *Export) sharedGroupsOf(user string) (groups, policies []string, allCome
 	return sortedOnce(groups), policies, true
 }
 
+// add notes a policy that applies to the key, with its reasons for a review. A denial that no request can meet gets a
+// warning.
 func (s *share) add(p plannedPolicy) {
 	s.doubts = append(s.doubts, p.translation.Doubts...)
 	s.translations = append(s.translations, p.translation)
