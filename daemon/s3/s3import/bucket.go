@@ -105,6 +105,8 @@ func (b *Bucket) takeStateOf(stored *metadata.Bucket) {
 		return
 	}
 	b.State = Importing
+	// 0.5.0 kept no record of its runs, so a bucket without one is excused. That does not hold for a bucket that has
+	// nothing yet, or was restored, which AddsOnly shows.
 	isEmpty := b.Versions+b.Markers == 0
 	b.needsRecord = stored.Import.AddsOnly || isEmpty
 }
@@ -117,7 +119,8 @@ func versionsAndMarkers(u metadata.Usage) int64 { return u.Objects + u.OldVersio
 
 func (b *Bucket) leaveAlone(why string) { b.State, b.Error = LeftAlone, why }
 
-// record notes the result of a pass in the bucket. isWhole says that the pass has reached its end.
+// record notes the result of a pass in b: its counts and findings. If the pass has reached its end, which isWhole says,
+// record also notes the estimate for the finish, and the locks that a thorough pass has seen.
 func (b *Bucket) record(r Result, round Round, isWhole bool) {
 	b.recordCounts(r.Counts, round, isWhole)
 	b.recordFindings(r.Findings, round, isWhole)
@@ -138,8 +141,8 @@ func (b *Bucket) record(r Result, round Round, isWhole bool) {
 // and another after the operator's answer. Both only list, and so do its checks.
 const listingsOfFinish = 4
 
-// recordCounts updates the bucket's counts after a pass. The counts of changes are sums over all passes. The others are
-// those of the latest whole pass.
+// recordCounts updates the bucket's counts after a pass. The counts of what was copied, removed and updated are sums
+// over all passes. The others are those of the latest pass that has reached its end, as this one has if isWhole.
 func (b *Bucket) recordCounts(counts Counts, round Round, isWhole bool) {
 	if round != Survey { // the pass that follows a survey counts the same changes again
 		b.done.add(counts)
@@ -152,8 +155,8 @@ func (b *Bucket) recordCounts(counts Counts, round Round, isWhole bool) {
 	b.Updated = b.done.Updated
 }
 
-// recordFindings adds the findings of a pass to the bucket's. A whole pass replaces the earlier findings of the kinds
-// that it has looked for again.
+// recordFindings adds the findings of a pass to the bucket's. If the pass has reached its end, which isWhole says, they
+// replace the earlier findings of the kinds that it has looked for again.
 func (b *Bucket) recordFindings(found []Findings, round Round, isWhole bool) {
 	if isWhole {
 		isOutdated := func(f Findings) bool { return isFoundAgain(f.Kind, round) }
@@ -166,8 +169,9 @@ func (b *Bucket) recordFindings(found []Findings, round Round, isWhole bool) {
 	b.Findings = withFindings(b.Findings, found)
 }
 
-// withFindings merges the findings of a pass into a copy of the earlier ones. If both have a kind, the earlier findings
-// stay as they are. Only those that arise from copying are added up, since each pass copies other versions.
+// withFindings returns the earlier findings together with those of a new pass. If both have a kind, the earlier
+// findings stay as they are, since both may be of the same versions. Only the kinds that arise from copying are added
+// up, since each pass copies other versions.
 func withFindings(earlier, found []Findings) []Findings {
 	all := slices.Clone(earlier)
 	for _, f := range found {

@@ -44,10 +44,10 @@ func (c *Check) Differ(format string, args ...any) {
 	}
 }
 
-// absorb adds the examples of another check that c lacks, and counts each as a difference. The two checks may share
-// differences beyond their examples, so their counts are not added up. c only gets at least the other's count.
+// absorb merges another result of the same check into c. Each example that c lacks, and has room for, becomes one more
+// difference. The counts are not added up, since they may be of the same differences. c only gets at least other's.
 func (c *Check) absorb(other Check) {
-	c.Examples = slices.Clone(c.Examples)
+	c.Examples = slices.Clone(c.Examples) // a copy of c may share the slice
 	for _, example := range other.Examples {
 		if !slices.Contains(c.Examples, example) && len(c.Examples) < maxExamples {
 			c.Differ("%s", example)

@@ -111,8 +111,9 @@ func (t *transfer) completeSums(ctx context.Context, p *part) error {
 	return nil
 }
 
-// joinChecksums computes a version's checksum from those of its parts, in the same way as the stated one. It returns
-// nil if the algorithm does not offer that way.
+// joinChecksums computes a version's checksum from those of its parts, in the form of the one that the source states. A
+// composite one is a checksum of the parts' checksums, and any other is that of all bytes. It returns nil if the
+// algorithm cannot give that form.
 func joinChecksums(stated metadata.Checksum, parts []part) []byte {
 	ofParts := make([]checksum.Part, len(parts))
 	for i, p := range parts {

@@ -62,7 +62,8 @@ func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 	return checks, nil
 }
 
-// compareAfterDryRun returns all checks that Compare makes of one bucket. It notes a failure in b.Error, and returns an
+// compareAfterDryRun returns all checks that Compare makes of one bucket: the verdict on its dry run, and the checks of
+// compare. It saves their problems in the record of an unfinished bucket. It notes a failure in b.Error, and returns an
 // error only if the run was interrupted.
 func (m *Import) compareAfterDryRun(ctx context.Context, b *Bucket, usage *usage) (checks []Check, _ error) {
 	if b.State != Finished { // a finished bucket has had no dry run
@@ -76,12 +77,14 @@ func (m *Import) compareAfterDryRun(ctx context.Context, b *Bucket, usage *usage
 	if ctx.Err() != nil {
 		return checks, ctx.Err()
 	}
-	earlier := b.checkEarlierRuns()
-	if b.Count(Absent) > 0 && earlier.IsProblem() { // the absent objects may never have come
-		checks = append(checks, earlier)
+	// Clients may have deleted the objects that a finished bucket lacks. But if the earlier runs had a problem, those
+	// objects may never have come, so that problem is reported too.
+	earlierRuns := b.checkEarlierRuns()
+	if b.Count(Absent) > 0 && earlierRuns.IsProblem() {
+		checks = append(checks, earlierRuns)
 	}
-	hasOpenRecord := b.State == Importing && b.saved != ""
-	if err == nil && hasOpenRecord {
+	isImportingWithRecord := b.State == Importing && b.saved != ""
+	if err == nil && isImportingWithRecord {
 		err = m.saveProblems(ctx, b, checks)
 	}
 	if err != nil {
@@ -100,7 +103,8 @@ func (b *Bucket) reconsiderForComparison() {
 	}
 }
 
-// checkPass judges a pass that has only counted.
+// checkPass turns the counts of the bucket's dry run into the check "versions". That holds if the dry run has found no
+// version to change, none that cannot come, and none that needs another pass.
 func (b *Bucket) checkPass() Check {
 	c := Check{Name: "versions", Bucket: b.Name, Outcome: Differs}
 	switch differing := b.Changes() + b.Left + b.Unsettled; {
@@ -148,25 +152,28 @@ func (m *Import) compare(ctx context.Context, b *Bucket, usage *usage) ([]Check,
 	return c.checkAll(ctx, b, usage)
 }
 
-// checkAll checks the second listing, MinIO's count, and the samples.
+// checkAll makes the checks of one bucket: by a second listing, by MinIO's own count, and by downloads of samples. It
+// adds the findings of the listing to b. It fails with errKeysForgotten if an earlier run had customer keys (SSE-C) for
+// an unfinished bucket, and this run leaves versions out because it has none.
 func (c *comparison) checkAll(ctx context.Context, b *Bucket, usage *usage) ([]Check, error) {
-	second := c.checkListing(ctx)
-	checks := second.results()
-	b.Findings = append(b.Findings, second.tally.result.Findings...)
-	stored, samples, err := c.readStored(ctx)
+	secondListing := c.checkListing(ctx)
+	checks := secondListing.results()
+	b.Findings = append(b.Findings, secondListing.tally.result.Findings...)
+	storedCount, samples, err := c.readStored(ctx)
 	if err != nil {
 		return checks, fmt.Errorf("list weedd's bucket: %w", err)
 	}
-	hasForgottenKeys := stored.hasCustomerKeys && len(c.source.customerKeys) == 0
+	lacksEarlierKeys := storedCount.hasCustomerKeys && len(c.source.customerKeys) == 0
 	keysWouldBringMore := b.Count(CustomerKey) > 0 && c.bucket.Import.IsOpen()
-	if hasForgottenKeys && keysWouldBringMore {
+	if lacksEarlierKeys && keysWouldBringMore {
 		return checks, errKeysForgotten
 	}
-	// The import knows of what it has stored or left out, or of what the source lists, if that is more.
-	known := stored
-	known.keys = max(stored.keys+b.Left, second.listed.keys)
-	known.versions = max(stored.versions+b.Left, second.listed.versions)
-	checks = append(checks, usage.check(b, known))
+	// MinIO's count is to reveal hidden keys, so it is compared with all that the import knows of: what it has stored
+	// or left out, or what the source lists, if that is more.
+	knownCount := storedCount
+	knownCount.keys = max(storedCount.keys+b.Left, secondListing.listed.keys)
+	knownCount.versions = max(storedCount.versions+b.Left, secondListing.listed.versions)
+	checks = append(checks, usage.check(b, knownCount))
 	return append(checks, c.checkSamples(ctx, samples)), nil
 }
 

@@ -60,8 +60,9 @@ func (m *Import) askUsage(ctx context.Context) *usage {
 	return u
 }
 
-// check compares MinIO's count of a bucket with what the import knows of. If MinIO has counted more, it notes that in
-// b.surplus. u is nil if the source is no MinIO.
+// check compares MinIO's own count of a bucket with what the import knows of. If MinIO has counted more, it may have
+// keys that no listing shows. The check then differs, and its numbers are noted in b.surplus for later runs. u is nil
+// if the source is no MinIO.
 func (u *usage) check(b *Bucket, known census) Check {
 	c := Check{Name: "count", Bucket: b.Name, Outcome: NotRun}
 	if u == nil {
@@ -72,16 +73,16 @@ func (u *usage) check(b *Bucket, known census) Check {
 		c.End(fmt.Errorf("MinIO does not tell its counts, which need the right admin:DataUsageInfo (%w)", u.err))
 		return c
 	}
-	const later = "; use --compare later, before you remove the source"
+	const adviceToWait = "; use --compare later, before you remove the source"
 	count, isCounted := u.Buckets[b.Name]
 	if !isCounted {
-		c.Detail = "MinIO has not counted this bucket yet" + later
+		c.Detail = "MinIO has not counted this bucket yet" + adviceToWait
 		return c
 	}
-	noun, theirs, ours := count.chooseMeasure(known)
+	noun, minioCount, importCount := count.chooseMeasure(known)
 	c.Detail = fmt.Sprintf("MinIO counted %s at %s, and the import knows of %d from then",
-		volume.Count(theirs, noun), u.LastUpdate.Format(time.RFC3339), ours)
-	hasSurplus := theirs > ours+b.Removed // MinIO's count may still have what this run has removed
+		volume.Count(minioCount, noun), u.LastUpdate.Format(time.RFC3339), importCount)
+	hasSurplus := minioCount > importCount+b.Removed // MinIO's count may still have what this run has removed
 	switch {
 	case hasSurplus:
 		c.Outcome, c.AllowsFinish = Differs, true // the count may only lag
@@ -90,8 +91,8 @@ func (u *usage) check(b *Bucket, known census) Check {
 			"--compare holds once MinIO has counted again. " +
 			"Otherwise no listing shows them, as for keys below p/ while p is or was an object. " +
 			"Before the finish, --keys FILE brings such keys"
-	case theirs != ours || known.hasNewer:
-		c.Detail += ", but the bucket has changed since" + later
+	case minioCount != importCount || known.hasNewer:
+		c.Detail += ", but the bucket has changed since" + adviceToWait
 	default:
 		c.Outcome = Held
 		c.Detail += ". MinIO does not count every folder each time, so this does not rule out hidden keys"
@@ -99,9 +100,10 @@ func (u *usage) check(b *Bucket, known census) Check {
 	return c
 }
 
-// chooseMeasure returns what the check compares, with MinIO's number and the import's. It compares the keys, unless
-// MinIO has a surplus of versions that is larger than its surplus of keys.
-func (count bucketUsage) chooseMeasure(known census) (noun string, theirs, ours int64) {
+// chooseMeasure decides whether the check compares keys or versions, and returns that noun with MinIO's number and the
+// import's. It takes the keys, unless the versions show that MinIO has more than the import knows of, and by a larger
+// margin than the keys do.
+func (count bucketUsage) chooseMeasure(known census) (noun string, minioCount, importCount int64) {
 	surplusKeys, surplusVersions := count.Keys-known.keys, count.Versions-known.versions
 	if surplusVersions > 0 && surplusVersions > surplusKeys {
 		return "version", count.Versions, known.versions

@@ -19,14 +19,14 @@ import (
 // secondPageSize differs from the size of a pass's pages, so that a fault at the end of a page hits other keys.
 const secondPageSize = "937"
 
-// listingCheck compares the current objects of both sides. A listing only tells it which keys to doubt. For each of
-// these it asks both sides, so a listing that drops, reorders or repeats entries raises no false alarm.
+// listingCheck compares the current objects of both sides. A listing only tells it which keys seem to differ. It looks
+// each of these up on both sides, so a listing that drops, reorders or repeats entries raises no false alarm.
 type listingCheck struct {
 	*comparison
-	asking  *errgroup.Group
-	doubted string // the latest key
-	listed  census // of the source, after the finish
-	err     error  // that has ended the check early
+	asking       *errgroup.Group
+	lastLookedUp string // the latest key of startLookup
+	listed       census // of the source, after the finish
+	err          error  // that has ended the check early
 
 	page        []metadata.Object // of weedd's current objects, as far as the source's listing has not reached them
 	next        metadata.Page
@@ -40,8 +40,9 @@ type listingCheck struct {
 	outdated        int64 // plain copies of keys whose current object needs a missing key
 }
 
-// checkListing compares weedd's current objects with a second listing of the source. Before the finish it lists by the
-// call that the passes do not use. After the finish there is no pass, so it lists by both calls.
+// checkListing compares weedd's current objects with a second listing of the source. S3 has two calls for that: one
+// lists versions, the other objects. Before the finish it takes the call that the passes do not use, so that a fault of
+// one call shows. After the finish there is no pass, so it lists by both calls.
 func (c *comparison) checkListing(ctx context.Context) *listingCheck {
 	byVersions := c.bucket.Versioning == metadata.Unversioned // the passes list only the objects of such a bucket
 	first := c.listBy(ctx, byVersions)
@@ -51,8 +52,8 @@ func (c *comparison) checkListing(ctx context.Context) *listingCheck {
 	return graverOf(first, c.listBy(ctx, !byVersions))
 }
 
-// graverOf returns the check that has found more, or the second if the source does not offer the first. The result
-// counts as many keys and versions as the longer of the two listings.
+// graverOf takes the checks by the two calls for listing, and returns the one with the worse result, or the second if
+// the source lacks the first call. It gives the result the larger counts of keys and versions of the two.
 func graverOf(first, second *listingCheck) *listingCheck {
 	graver := first
 	if IsNotOffered(first.err) || second.isGraverThan(first) {
@@ -69,7 +70,8 @@ func (l *listingCheck) isGraverThan(other *listingCheck) bool {
 	return slices.Compare(l.gravity(), other.gravity()) > 0
 }
 
-// gravity returns how much the check has found of each kind, the worst first.
+// gravity returns the numbers by which two checks are ranked, the worst kind first: writes to the source after the
+// finish, other differences, a failure of the check, and objects that a finished bucket lacks.
 func (l *listingCheck) gravity() []int64 {
 	var failures int64
 	if l.err != nil && !IsNotOffered(l.err) {
@@ -78,7 +80,8 @@ func (l *listingCheck) gravity() []int64 {
 	return []int64{l.writes.Differences, l.check.Differences, failures, l.absent}
 }
 
-// results ends the check "second listing", and returns it. For a finished bucket it adds the check "later writes".
+// results ends the check "second listing", and returns it. For a finished bucket it adds the check "later writes",
+// which says whether something has written to the source since the finish.
 func (l *listingCheck) results() []Check {
 	l.check.Detail = l.detail()
 	l.check.End(l.err)
@@ -99,18 +102,19 @@ func (l *listingCheck) results() []Check {
 	return []Check{l.check, l.writes}
 }
 
-// detail says what to do about the differences, or else what was compared.
+// detail returns the text for the check "second listing": what to do about its differences, or, if it has none, what
+// was compared.
 func (l *listingCheck) detail() string {
-	isOpen := l.bucket.Import.IsOpen()
-	hasOnlySurplus := l.surplus > 0 && l.surplus == l.check.Differences
+	isImporting := l.bucket.Import.IsOpen()
+	areAllOnlyInWeedd := l.surplus > 0 && l.surplus == l.check.Differences
 	switch {
-	case l.outdated > 0 && isOpen:
+	case l.outdated > 0 && isImporting: // the source has replaced objects by ones that need a missing customer key
 		return "repeat the import with the --customer-key that is missing; " +
 			"if that is lost, delete these objects at the source, or keep the outdated copies with --finish --as-is"
-	case hasOnlySurplus:
+	case areAllOnlyInWeedd:
 		return "the source no longer has these; " +
 			"repeat the import, which removes them unless they are most of the bucket"
-	case l.check.Differences > 0 && isOpen:
+	case l.check.Differences > 0 && isImporting:
 		return "repeat the import, with any --customer-key that is missing; " +
 			"if the same keys are missing then, the source's listing leaves them out, and --keys FILE brings them"
 	case l.check.Differences > 0:
@@ -142,7 +146,7 @@ func (c *comparison) listBy(ctx context.Context, byVersions bool) *listingCheck 
 	l.asking.SetLimit(l.Parallel)
 	err := l.listSource(ctx, byVersions)
 	if err == nil {
-		_, err = l.advance(ctx, afterAllKeys) // doubts the objects that weedd has after the source's last key
+		_, err = l.advanceTo(ctx, afterAllKeys) // looks up the objects that weedd has after the source's last key
 	}
 	l.err = cmp.Or(l.asking.Wait(), err)
 	return l
@@ -211,7 +215,8 @@ func (l *listingCheck) comparePage(ctx context.Context, entries []entry, byVersi
 	return nil
 }
 
-// compareEntry compares a current object with weedd's. Of an old version it checks only the time. It skips a marker.
+// compareEntry takes one entry of the source's listing. It compares a current object with weedd's. Of an old version it
+// only checks that it was not written after the finish. It skips a delete marker.
 func (l *listingCheck) compareEntry(ctx context.Context, e entry, byVersions bool) error {
 	if e.isMarker() {
 		return nil
@@ -223,12 +228,14 @@ func (l *listingCheck) compareEntry(ctx context.Context, e entry, byVersions boo
 	return l.compareCurrent(ctx, e)
 }
 
-// isOldVersion reports whether an entry is surely not current. A null version never counts as old.
+// isOldVersion reports whether an entry is surely not current. An entry without an id of its own never counts as old,
+// whatever its flag says.
 func (e entry) isOldVersion() bool {
 	isNull := e.VersionID == "" || e.VersionID == "null"
 	return !e.IsLatest && !isNull
 }
 
+// noteIfWrittenLate adds an old version to the check "later writes" if the source got it after the finish.
 func (l *listingCheck) noteIfWrittenLate(old entry) {
 	if !l.isAfterFinish(old.LastModified) {
 		return
@@ -239,22 +246,24 @@ func (l *listingCheck) noteIfWrittenLate(old entry) {
 	l.differ(&l.writes, Different, old.Key, how)
 }
 
-// compareCurrent doubts the key of a current object, unless weedd has the same.
+// compareCurrent compares a current object of the source's listing with weedd's. If they seem to differ, it has the key
+// looked up on both sides.
 func (l *listingCheck) compareCurrent(ctx context.Context, e entry) error {
-	stored, err := l.advance(ctx, e.Key)
+	stored, err := l.advanceTo(ctx, e.Key)
 	if err != nil {
 		return err
 	}
 	listed := &metadata.Object{ETag: unquoted(e.ETag), Size: e.Size, Modified: e.LastModified}
 	if !l.source.isSameObject(stored, listed) {
-		l.doubt(ctx, e.Key)
+		l.startLookup(ctx, e.Key)
 	}
 	return nil
 }
 
-// advance goes through weedd's current objects up to a key, and returns the object with that key, or nil. The source
-// has not listed the objects that it passes on the way, so it doubts them, unless a client has written them.
-func (l *listingCheck) advance(ctx context.Context, key string) (*metadata.Object, error) {
+// advanceTo goes through weedd's current objects up to a key, and returns the object with that key, or nil. The source
+// has not listed the objects that it passes on the way. So it has each of them looked up on both sides, unless a client
+// has written it after the finish.
+func (l *listingCheck) advanceTo(ctx context.Context, key string) (*metadata.Object, error) {
 	for ctx.Err() == nil {
 		if err := l.refillPage(ctx); err != nil {
 			return nil, err
@@ -268,7 +277,7 @@ func (l *listingCheck) advance(ctx context.Context, key string) (*metadata.Objec
 			return o, nil
 		}
 		if !l.isOfClient(o) {
-			l.doubt(ctx, o.Key)
+			l.startLookup(ctx, o.Key)
 		}
 	}
 	return nil, ctx.Err()
@@ -304,22 +313,24 @@ func (s *Source) isSameObject(stored, current *metadata.Object) bool {
 	return s.hasETag(stored, current.ETag) && stored.Size == current.Size && isSameSecond
 }
 
-// doubt has both sides asked for a key, in the background. It skips a key that it has just doubted.
-func (l *listingCheck) doubt(ctx context.Context, key string) {
-	if key == l.doubted {
+// startLookup runs lookUpOnBothSides in the background, for a key in which the listings differ. It does nothing if the
+// call before had the same key.
+func (l *listingCheck) startLookup(ctx context.Context, key string) {
+	if key == l.lastLookedUp {
 		return
 	}
-	l.doubted = key
+	l.lastLookedUp = key
 	l.asking.Go(func() error {
-		if err := l.settle(ctx, key); err != nil {
+		if err := l.lookUpOnBothSides(ctx, key); err != nil {
 			return fmt.Errorf("cut short at %q: %v", key, err)
 		}
 		return nil
 	})
 }
 
-// settle asks both sides for a key, and notes how they differ.
-func (l *listingCheck) settle(ctx context.Context, key string) error {
+// lookUpOnBothSides asks weedd and the source for the current object of a key, and notes how they differ. A key whose
+// object no pass could bring is only counted, unless weedd serves an outdated copy in its place.
+func (l *listingCheck) lookUpOnBothSides(ctx context.Context, key string) error {
 	stored, err := l.latestStored(ctx, key)
 	if err != nil {
 		return err
@@ -395,7 +406,8 @@ func (c *comparison) isPlainCopy(stored *metadata.Object) bool {
 	return !stored.NeedsCustomerKey() && !c.isOfClient(stored)
 }
 
-// judgeUnfinished notes how a key differs before the finish, while only the import writes to weedd's bucket.
+// judgeUnfinished notes how a key differs before the finish, while only the import writes to weedd's bucket. stored is
+// weedd's latest version, and current is the source's object. One of them may be nil.
 func (l *listingCheck) judgeUnfinished(key string, stored, current *metadata.Object) {
 	switch {
 	case current == nil:
@@ -426,13 +438,13 @@ func (l *listingCheck) judgeFinished(key string, stored, current *metadata.Objec
 	switch {
 	case current != nil && l.isAfterFinish(current.Modified):
 		l.differ(&l.writes, Different, key, "written at the source at "+current.Modified.Format(time.RFC3339))
-	case stored == nil:
+	case stored == nil: // only a finding, since a client may have deleted it in weedd
 		l.absent++
 		l.tally.note(Absent, current, "")
 	case l.isOfClient(stored):
 		// No difference: a client has changed it in weedd.
 	case current == nil && l.hasSpared:
-		// No difference: the source may have lost it before the finish.
+		// No difference: the import has kept versions that the source had lost, and this may be one.
 	case current == nil:
 		l.differ(&l.writes, Different, key, "deleted or expired at the source")
 	default:
@@ -440,6 +452,7 @@ func (l *listingCheck) judgeFinished(key string, stored, current *metadata.Objec
 	}
 }
 
+// differ notes in c how a key differs, and tells the caller of the import. l.mu must be held.
 func (l *listingCheck) differ(c *Check, kind Kind, key, how string) {
 	c.Differ("%s/%s: %s", l.bucket.Name, key, how)
 	if l.tell != nil {
@@ -455,7 +468,8 @@ func (s *Source) cannotCome(ctx context.Context, key string) bool {
 		isUnreadable := kindOf(err) == CustomerKey || kindOf(err) == Archived
 		return isUnreadable || metadata.CheckKey(key) != nil
 	}
-	trial := &run{Source: s} // it judges the object as a pass would
+	// The object is readable, so try whether a pass would accept its size, key, headers and tags. This stores nothing.
+	trial := &run{Source: s}
 	v := &version{Object: *current}
 	tags, _ := trial.readTags(ctx, v) // an error can only make the check stricter
 	return checkStorable(v) != nil || trial.setMeta(v, header, tags) != nil

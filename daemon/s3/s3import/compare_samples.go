@@ -36,7 +36,8 @@ type shape struct {
 // samples has the smallest version of each shape.
 type samples map[shape]metadata.Object
 
-// offer makes a version the sample of its shape, if it is the smallest so far. At most maxSamples shapes get one.
+// offer makes a version the sample of its shape, which is its mix of features such as parts or a checksum, if it is the
+// smallest of that shape so far. At most maxSamples shapes get a sample.
 func (s samples) offer(o *metadata.Object) {
 	if !canBeSample(o) {
 		return
@@ -83,7 +84,7 @@ func (c *comparison) checkSamples(ctx context.Context, chosen samples) Check {
 	for _, o := range chosen.sorted() {
 		difference, err := fetch(ctx, func() (string, error) { return c.compareSample(ctx, &o) })
 		switch kind := kindOf(err); {
-		case kind == Changed, kind == Archived, kind == CustomerKey: // the listings tell of that
+		case kind == Changed, kind == Archived, kind == CustomerKey: // the listings report such a version
 			continue
 		case errors.Is(err, bulkhttp.ErrUpgrade):
 			check.Outcome, check.Detail = NotRun, "it needs a master with weedd 0.6.0"
@@ -105,33 +106,34 @@ func (c *comparison) checkSamples(ctx context.Context, chosen samples) Check {
 	return check
 }
 
-// compareSample downloads a version from both sides, of a large one only the end. It returns how they differ, or "".
+// compareSample downloads a version from both sides, of a large one only the end. It compares the bytes and the
+// headers, and checks weedd's checksum and ETag. It returns the first difference, or "".
 func (c *comparison) compareSample(ctx context.Context, o *metadata.Object) (string, error) {
 	start := max(0, o.Size-maxSampleBytes)
-	d, err := c.source.read(ctx, o, span{start, o.Size - start})
+	fromSource, err := c.source.read(ctx, o, span{start, o.Size - start})
 	if err != nil {
 		return "", err
 	}
-	defer d.Body.Close()
+	defer fromSource.Body.Close()
 	theirs, ours := newSummer(""), newSummer(o.Checksum.Algorithm)
-	if _, err := io.Copy(theirs, d); err != nil {
+	if _, err := io.Copy(theirs, fromSource); err != nil {
 		return "", err
 	}
 	ourHeader, err := c.bucket.Download(ctx, ours, o, start)
 	if err != nil {
 		return "", err
 	}
-	stated := checksumOf(ourHeader)
-	clientsVerify := stated.Sum != nil && !stated.Composite
+	ourChecksum := checksumOf(ourHeader)
+	isVerifiedByClients := ourChecksum.Sum != nil && !ourChecksum.Composite
 	switch {
 	case ours.sums().md5 != theirs.sums().md5:
 		return "its bytes differ", nil
-	case clientsVerify && !bytes.Equal(stated.Sum, ours.sums().checksum):
-		return "weedd's " + stated.Algorithm + " does not fit its bytes, so clients refuse it", nil
+	case isVerifiedByClients && !bytes.Equal(ourChecksum.Sum, ours.sums().checksum):
+		return "weedd's " + ourChecksum.Algorithm + " does not fit its bytes, so clients refuse it", nil
 	case unquoted(ourHeader.Get("Etag")) != o.ETag:
 		return "its ETag differs", nil
 	}
-	return c.compareHeaders(ourHeader, d.Header), nil
+	return c.compareHeaders(ourHeader, fromSource.Header), nil
 }
 
 // compareHeaders names the first header of a version that weedd returns differently from the source, or returns "".
@@ -151,6 +153,7 @@ func (c *comparison) compareHeaders(ours, theirs http.Header) string {
 
 // mustComeUnchanged reports whether weedd should return a header of the source's answer about a version as it is.
 func (c *comparison) mustComeUnchanged(name, value string) bool {
+	// A header that the source also sends about the bucket is the server's. But each version has its own Content-Type.
 	isOfServer := c.source.usual[name] != nil && name != "Content-Type"
 	if isOfServer || value == "" {
 		return false

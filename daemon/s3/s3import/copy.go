@@ -30,10 +30,11 @@ func (s *Source) isSame(stored, listed *metadata.Object) bool {
 	return hasSameBytes && stored.Modified.Equal(listed.Modified)
 }
 
-// bring makes weedd's copy of a listed version equal to that version. stored is the copy that weedd has now, or nil.
+// bring makes weedd's copy of a listed version equal to that version. stored is the copy that weedd has now, or nil. If
+// the import may only add to the bucket, bring refuses to replace that copy.
 func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) error {
-	mustStay := stored != nil && r.Bucket.Import.AddsOnly
-	if mustStay && !r.Source.isSame(stored, &v.Object) { // refuse before any bytes are read
+	isIrreplaceable := stored != nil && r.Bucket.Import.AddsOnly
+	if isIrreplaceable && !r.Source.isSame(stored, &v.Object) { // refuse before any bytes are read
 		return s3error.New(s3error.ImportAddsOnly, "The source has replaced it.")
 	}
 	t := &transfer{run: r, version: v, condition: conditionOn(v, stored)}
@@ -67,7 +68,7 @@ func (t *transfer) bringVersion(ctx context.Context, stored *metadata.Object) (e
 		err = t.replace(ctx, *stored)
 	case t.isDescribed && !haveSameDetails(stored.Meta, t.Meta):
 		updated := t.Object
-		updated.ETag = stored.ETag // which may be a disguise
+		updated.ETag = stored.ETag // with a customer key, weedd may keep another ETag than the source; see disguised
 		err = t.change(ctx, Counts{Updated: 1}, func() error { return t.Bucket.Update(ctx, updated) })
 	}
 	if err != nil {
@@ -154,9 +155,10 @@ func (t *transfer) copy(ctx context.Context) error {
 	return nil
 }
 
-// copyBytes chooses how the version is copied: encrypted, in parts or whole. A pass that only counts copies nothing.
+// copyBytes copies the version in the way that fits it: encrypted with its customer key, in parts, or whole. A pass
+// that only counts copies nothing, but still fails if the version needs a key that is missing.
 func (t *transfer) copyBytes(ctx context.Context) error {
-	ofETag, partCount := parseETag(t.ETag)
+	md5InETag, partCount := parseETag(t.ETag)
 	header, err := t.findKey(ctx)
 	if err != nil {
 		return err
@@ -168,9 +170,9 @@ func (t *transfer) copyBytes(ctx context.Context) error {
 	case t.customerKey != nil:
 		return t.copyEncrypted(ctx, header)
 	case partCount > 0 || t.Size > metadata.MaxPutSize:
-		return t.copyParts(ctx, ofETag, partCount)
+		return t.copyParts(ctx, md5InETag, partCount)
 	}
-	return t.copyWhole(ctx, ofETag)
+	return t.copyWhole(ctx, md5InETag)
 }
 
 // parseETag takes apart an ETag of the form MD5 or MD5-PARTS. sum is nil unless the ETag begins with what looks like
@@ -196,54 +198,57 @@ func hasOpaqueETag(header http.Header) bool {
 // errOpaque ends the first attempt of copyWhole before any bytes are sent.
 var errOpaque = errors.New("the ETag is no MD5")
 
-// copyWhole copies the version in one piece. It first relies on the sums that the source states, which needs one read.
-// If those are of no use, it measures the sums itself, which needs two reads. ofETag is the MD5 in the ETag, or nil.
-func (t *transfer) copyWhole(ctx context.Context, ofETag *[md5.Size]byte) error {
-	err := t.copyWithStatedSums(ctx, ofETag)
+// copyWhole copies the version in one piece. It first relies on the checksum and the MD5 that the source states, which
+// needs one read. If the ETag is no MD5, or the bytes do not have those sums, it measures the sums itself, which needs
+// two reads. md5InETag is nil if the ETag does not even look like an MD5.
+func (t *transfer) copyWhole(ctx context.Context, md5InETag *[md5.Size]byte) error {
+	err := t.copyWithStatedSums(ctx, md5InETag)
 	if err == errOpaque {
 		_, err := t.copyWithMeasuredSums(ctx)
 		return err
 	}
-	hasOtherSums := errors.Is(err, errChecksum) || s3error.CodeOf(err) == s3error.BadDigest
-	if !hasOtherSums {
+	areStatedSumsWrong := errors.Is(err, errChecksum) || s3error.CodeOf(err) == s3error.BadDigest
+	if !areStatedSumsWrong {
 		return err
 	}
 	measured, err := t.copyWithMeasuredSums(ctx)
-	if err == nil && measured.md5 != *ofETag {
+	if err == nil && measured.md5 != *md5InETag { // a nil md5InETag has led to errOpaque above
 		t.note(OtherETag, &t.Object, "")
 	}
 	return err
 }
 
 // copyWithStatedSums copies the version with one read, and checks it against the checksum and the MD5 that the source
-// states. ofETag is that MD5. If the ETag is no MD5 of the bytes, it copies nothing and returns errOpaque.
-func (t *transfer) copyWithStatedSums(ctx context.Context, ofETag *[md5.Size]byte) error {
+// states. If the ETag is known to be no MD5 of the bytes, it copies nothing and returns errOpaque.
+func (t *transfer) copyWithStatedSums(ctx context.Context, md5InETag *[md5.Size]byte) error {
 	return t.send(ctx, span{size: t.Size}, func(d *download) error {
 		t.Checksum = checksumOf(d.Header)
-		if t.Checksum.Composite { // MinIO keeps it when it copies parts into one
+		// A checksum of parts does not fit a version in one piece, but MinIO keeps it when it copies parts into one.
+		if t.Checksum.Composite {
 			t.dropChecksum()
 		}
-		if ofETag == nil || hasOpaqueETag(d.Header) {
+		if md5InETag == nil || hasOpaqueETag(d.Header) {
 			return errOpaque
 		}
 		if err := d.expect(t.Checksum.Algorithm, t.Checksum.Sum); err != nil {
 			return err
 		}
-		return t.writeWhole(ctx, ofETag, d)
+		return t.writeWhole(ctx, md5InETag, d)
 	})
 }
 
-// copyWithMeasuredSums reads the version once to learn its sums, which it returns, and again to store it.
+// copyWithMeasuredSums reads the version once to learn its sums, which it returns, and again to store it. It drops a
+// stated checksum that is not the measured one.
 func (t *transfer) copyWithMeasuredSums(ctx context.Context) (sums, error) {
 	whole := span{size: t.Size}
-	read, err := t.Source.digest(ctx, &t.Object, whole, t.Checksum.Algorithm)
+	measured, err := t.Source.digest(ctx, &t.Object, whole, t.Checksum.Algorithm)
 	if err != nil {
-		return read, err
+		return measured, err
 	}
-	if !bytes.Equal(read.checksum, t.Checksum.Sum) {
+	if !bytes.Equal(measured.checksum, t.Checksum.Sum) {
 		t.dropChecksum()
 	}
-	return read, t.send(ctx, whole, func(d *download) error { return t.writeWhole(ctx, &read.md5, d) })
+	return measured, t.send(ctx, whole, func(d *download) error { return t.writeWhole(ctx, &measured.md5, d) })
 }
 
 // writeWhole stores a download as the version. The master refuses it unless its bytes have the MD5 sum.
@@ -289,6 +294,7 @@ func (t *transfer) sendOnce(ctx context.Context, of span, write func(*download) 
 	}
 	defer d.Body.Close()
 	wasRequested := d.Request != nil // an empty part needs no request
+	// If the read needed another customer key than findKey has found, the source has replaced the object since.
 	if wasRequested && !t.isItsKey(t.Source.keyOf(d.Response)) {
 		return errChanged
 	}

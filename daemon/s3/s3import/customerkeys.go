@@ -42,8 +42,8 @@ func asksForKey(method string, err error) bool {
 	return method == http.MethodHead || strings.Contains(strings.ToLower(refusal.Message), "encrypt")
 }
 
-// sendWithKeys makes one attempt to read an object. It asks without a customer key first, and tries the keys only if
-// the object needs one. So if the request of a success has a key, the object is encrypted with that key.
+// sendWithKeys makes one attempt to read an object. It asks without a customer key (SSE-C) first, and tries each of the
+// operator's keys only if the object needs one. So the key in a successful request is the object's; see keyOf.
 func (s *Source) sendWithKeys(ctx context.Context, request s3client.Request) (*http.Response, error) {
 	resp, keylessErr := s.client.Send(ctx, request)
 	// MinIO serves a folder's marker without its key.
@@ -61,8 +61,9 @@ func (s *Source) sendWithKeys(ctx context.Context, request s3client.Request) (*h
 			return resp, s.outcome(err)
 		}
 	}
+	// No key fits. But a refused HEAD does not say that it wanted a key, so that refusal makes the caller try a GET.
 	switch {
-	case request.Method == http.MethodHead && keylessErr != nil: // the cause is not sure, so the caller tries a GET
+	case request.Method == http.MethodHead && keylessErr != nil:
 		return nil, s.outcome(keylessErr)
 	case len(s.customerKeys) == 0:
 		return nil, errNoCustomerKey
@@ -112,9 +113,9 @@ func disguised(key *customerkey.Key, etag string) string {
 	return key.Disguise(etag)
 }
 
-// hasETag reports whether weedd's version has the source's ETag, plain or disguised. A disguise can be checked only
-// with the version's customer key. If that key is unknown, hasETag reports true, and leaves it to the caller to compare
-// time and size.
+// hasETag reports whether weedd's version has the source's ETag. A version with a customer key may have it disguised,
+// as a digest made with that key. If this run does not know the key, hasETag cannot tell and reports true, so the
+// caller must compare time and size too.
 func (s *Source) hasETag(stored *metadata.Object, etag string) bool {
 	if stored.ETag == etag {
 		return true
@@ -123,7 +124,7 @@ func (s *Source) hasETag(stored *metadata.Object, etag string) bool {
 		return false
 	}
 	i := slices.IndexFunc(s.customerKeys, func(key *customerkey.Key) bool { return key.Passes(stored.KeyCheck) })
-	isKeyUnknown := i < 0 || stored.Size == 0 // all keys pass for an empty one
+	isKeyUnknown := i < 0 || stored.Size == 0 // an empty version does not show its key, since all keys pass
 	return isKeyUnknown || stored.ETag == disguised(s.customerKeys[i], etag)
 }
 
@@ -155,28 +156,30 @@ func (t *transfer) isItsKey(key *customerkey.Key) bool {
 }
 
 // copyEncrypted copies a version that has a customer key. It reads the bytes twice: first to learn their MD5, which the
-// ETag need not be, and then to store them. An ETag that may tell something of the plain bytes is disguised.
+// ETag need not be, and then to encrypt and store them. No master may get a digest of the plain bytes, so an ETag that
+// may be one is disguised. header is the source's answer about the version.
 func (t *transfer) copyEncrypted(ctx context.Context, header http.Header) (err error) {
 	if err := t.takeHeader(ctx, header); err != nil {
 		return err
 	}
-	ofETag, count := parseETag(t.ETag)
-	isWhole := count == 0 && t.Size <= metadata.MaxPutSize
+	md5InETag, partCount := parseETag(t.ETag)
+	isOnePiece := partCount == 0 && t.Size <= metadata.MaxPutSize
 	var parts []part
-	var isRecut bool
-	if isWhole {
+	var isRecut bool // the source's own parts are unknown, so these are others
+	if isOnePiece {
 		parts = []part{{size: t.Size}}
-	} else if parts, isRecut, err = t.planParts(ctx, count); err != nil {
+	} else if parts, isRecut, err = t.planParts(ctx, partCount); err != nil {
 		return err
 	}
 	if err := t.digestEach(ctx, parts); err != nil {
 		return err
 	}
 	target := t.encryptedTarget()
-	if isRecut || isDigestOfPlainBytes(ofETag, parts) { // with other parts, the ETag cannot be shown to be harmless
+	// Only the source's own parts can show that the ETag is no digest of them.
+	if isRecut || isDigestOfPlainBytes(md5InETag, parts) {
 		target.ETag = disguised(t.customerKey, t.ETag)
 	}
-	if isWhole {
+	if isOnePiece {
 		err = t.writeEncryptedWhole(ctx, target, &parts[0])
 	} else {
 		err = t.writeEncryptedParts(ctx, target, parts)
@@ -196,11 +199,12 @@ func (t *transfer) digestEach(ctx context.Context, parts []part) error {
 	})
 }
 
-// encryptedTarget returns the version with a check of its key, and without its checksum, which is of plain bytes.
+// encryptedTarget returns the version as weedd is to store it: with a value by which weedd can recognize its customer
+// key, and without its checksum, which is of the plain bytes.
 func (t *transfer) encryptedTarget() admincall.ImportedVersion {
 	target := t.target()
 	target.Checksum, target.KeyCheck = metadata.Checksum{}, t.customerKey.NewCheck()
-	if t.Size == 0 { // that the source has accepted a key proves nothing
+	if t.Size == 0 { // the source may accept any key for an empty version, so this one may be wrong
 		target.KeyCheck = customerkey.AnyKey()
 	}
 	return target

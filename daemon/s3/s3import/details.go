@@ -18,7 +18,8 @@ import (
 )
 
 // checkRights fails unless the credentials may read the tags and the lock of v. Without those rights, the source's
-// answers would leave them out without an error. It also sets r.lacksTags if the source knows no tags.
+// answers would leave them out without an error. A refusal for another reason, such as that v has no lock, passes. It
+// also sets r.lacksTags if the source knows no tags.
 func (r *run) checkRights(ctx context.Context, v *version) error {
 	type need struct{ query, rights string }
 	needs := []need{{"tagging", "s3:GetObjectTagging and s3:GetObjectVersionTagging"}}
@@ -43,8 +44,9 @@ func (r *run) checkRights(ctx context.Context, v *version) error {
 	return nil
 }
 
-// describe fills v.Meta, from the listing if that has it. Otherwise the source must be asked. A thorough pass does so
-// for each version, and any other pass only for the first sampleSize.
+// describe fills v.Meta with the version's headers, tags and lock, and reports whether it has done so. It takes them
+// from the listing if that has them. Otherwise the source must be asked. A thorough pass does so for each version. Any
+// other pass does so only for the first sampleSize, to learn how long that takes.
 func (r *run) describe(ctx context.Context, v *version) (isDescribed bool, _ error) {
 	if v.header != nil {
 		tags, err := s3request.ParseTagHeader(v.tags)
@@ -53,8 +55,8 @@ func (r *run) describe(ctx context.Context, v *version) (isDescribed bool, _ err
 		}
 		return true, r.setMeta(v, v.header, tags)
 	}
-	undescribed := r.timing.undescribed.Add(1)
-	mustAsk := r.Thorough || undescribed <= sampleSize
+	undescribedSoFar := r.timing.undescribed.Add(1)
+	mustAsk := r.Thorough || undescribedSoFar <= sampleSize
 	if !mustAsk {
 		return false, nil
 	}
@@ -103,7 +105,8 @@ func (r *run) readTags(ctx context.Context, v *version) (tags []metadata.Pair, e
 func (r *run) setMeta(v *version, header http.Header, tags []metadata.Pair) error {
 	v.needsCustomerKey = header.Get(customerkey.OfObject.Algorithm) != ""
 	v.isEncrypted = header.Get(s3request.EncryptionHeader) != ""
-	hasParts := strings.Contains(v.ETag, "-") // then no client takes the ETag for an MD5
+	// An ETag that only looks like an MD5 misleads clients, unless its "-" and number of parts show that it is none.
+	hasParts := strings.Contains(v.ETag, "-")
 	v.isOpaque = hasOpaqueETag(header) && !hasParts
 	v.Meta = objects.MetaOfAnswer(header)
 	v.otherHeaders = r.Source.otherHeaders(header)
@@ -132,7 +135,8 @@ func hasValueBeyondASCII(p metadata.Pair) bool {
 	return strings.ContainsFunc(p.Value, func(c rune) bool { return c > unicode.MaxASCII })
 }
 
-// noteDetails notes the lock of a version that has come, and how it differs.
+// noteDetails adds the lock of a version that has come to the sums of the pass. It also notes a finding for each way in
+// which weedd stores or serves that version differently from the source.
 func (r *run) noteDetails(v *version) {
 	r.noteLock(v.Meta.Lock)
 	if i := slices.IndexFunc(v.Meta.User, hasValueBeyondASCII); i >= 0 {

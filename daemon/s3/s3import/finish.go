@@ -18,20 +18,22 @@ const quietTime = 5 * time.Second
 // Changes returns how many versions the passes have changed, or would.
 func (c Counts) Changes() int64 { return c.Copied + c.Removed + c.Updated }
 
-// Settle waits for quietTime, and makes the thorough last pass. It fails if that pass still finds something to change.
-// An earlier pass must have copied everything.
+// Settle waits for quietTime, and makes the thorough last pass, which also compares tags and locks. It fails if that
+// pass still finds something to change, since applications may then still write to the source. An earlier pass must
+// have copied everything.
 func (m *Import) Settle(ctx context.Context) error {
 	if !pace.Sleep(ctx, quietTime) {
 		return ctx.Err()
 	}
-	if err := m.Select(ctx); err != nil { // the objects of a new bucket are changes too
+	if err := m.Select(ctx); err != nil { // the source may have got a new bucket, whose objects are changes too
 		return err
 	}
 	sum, err := m.Run(ctx, lastRound)
 	if err != nil {
 		return err
 	}
-	// Only a thorough pass sees changed tags and locks, so such changes may be old. A second pass tells.
+	// Only a thorough pass sees changed tags and locks, so such changes may be old.
+	// They count only if a second pass finds more.
 	hasOnlyUpdated := sum.Updated > 0 && sum.Changes() == sum.Updated
 	if hasOnlyUpdated {
 		sum, err = m.Run(ctx, lastRound)
@@ -82,10 +84,10 @@ func (m *Import) previewFinish(ctx context.Context, b *Bucket) error {
 	if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil {
 		return err
 	}
-	warning := notice(LockTopic, newIDsOfLocked)
-	isWarned := slices.Contains(b.Notes, warning) // by a pass, if this run has made one
+	lockWarning := notice(LockTopic, newIDsOfLocked)
+	isWarned := slices.Contains(b.Notes, lockWarning) // by a pass, if this run has made one
 	if b.stored.Lock != nil && !isWarned {
-		b.Notes = append(b.Notes, warning)
+		b.Notes = append(b.Notes, lockWarning)
 	}
 	if err := b.readLocks(ctx); err != nil {
 		return err
@@ -142,14 +144,14 @@ func (m *Import) abortBucket(ctx context.Context, b *Bucket) error {
 	}
 	countRemoved := func(left metadata.Usage) {
 		removedSoFar := b.Versions + b.Markers - versionsAndMarkers(left)
-		m.Progress.add(Counts{Removed: removedSoFar - b.Removed})
+		m.Progress.add(Counts{Removed: removedSoFar - b.Removed}) // Progress has the earlier ones already
 		b.Removed = removedSoFar
 	}
 	if err := Repeat(ctx, func() error { return b.stored.Abort(ctx, countRemoved) }); err != nil {
 		return err
 	}
 	nothingLeft := metadata.Usage{}
-	countRemoved(nothingLeft)
+	countRemoved(nothingLeft) // Abort does not report its last step
 	b.State = Aborted
 	return nil
 }

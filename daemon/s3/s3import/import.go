@@ -78,7 +78,7 @@ func (m *Import) SelectBegun(ctx context.Context) error {
 // listSource returns when each bucket of the source was created. It also sets isMinIO.
 func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 	o := m.Server
-	o.VirtualHost = false
+	o.VirtualHost = false // only a bucket has a host name of its own
 	server, err := OpenSource(o)
 	if err != nil {
 		return nil, err
@@ -109,8 +109,9 @@ func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 	return created, nil
 }
 
-// add inserts the chosen buckets that m.Buckets lacks, and notes which of weedd's buckets are from this source.
-// created says when each bucket of the source was created. It is nil if the source was not asked.
+// add inserts the chosen buckets that m.Buckets lacks, and renews the time of creation of those that it has. It also
+// notes in m.isImported which of weedd's buckets are from this source. created says when each bucket of the source was
+// created. It is nil if the source was not asked.
 func (m *Import) add(ctx context.Context, created map[string]time.Time) error {
 	stored, err := m.listStore(ctx)
 	if err != nil {
@@ -178,7 +179,8 @@ func (m *Import) Pending() []*Bucket {
 func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 	for _, b := range m.Pending() {
 		err := do(b)
-		b.Error = ""
+		b.Error = "" // only the latest step counts
+		// The source has lost the bucket that is being copied if it has none of that name now, or seemingly a new one.
 		b.isLost = b.State == Importing && volume.IsAny(err, errNoBucket, errCreatedAnew, errMayBeAnew)
 		switch {
 		case err == nil:
@@ -299,6 +301,7 @@ func (m *Import) bringSettings(ctx context.Context, b *Bucket, source *Source, r
 	return s, nil
 }
 
+// newPass returns a pass over one bucket, for a round. It has no guard against mass removals yet; see guardRemovals.
 func (m *Import) newPass(ctx context.Context, b *Bucket, source *Source, s *settings, round Round) Pass {
 	return Pass{
 		Source:       source,
@@ -372,7 +375,7 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, source *Source, s *sett
 	}
 	hasLostVersioning := b.stored.Versioning != metadata.Unversioned && s.Versioning == metadata.Unversioned
 	hasLostLock := b.stored.Lock != nil && s.Lock == nil
-	if hasLostVersioning || hasLostLock {
+	if hasLostVersioning || hasLostLock { // S3 lets no bucket give up either
 		return errors.New("the source's bucket has lost its versioning or its object lock, " +
 			"so it must be another one; " + m.howToEnd(b))
 	}
@@ -454,8 +457,8 @@ func (m *Import) Notes() []Note {
 	)
 }
 
-// LastPass estimates how long the passes of Finish take, if little is left to copy. It returns 0 unless each
-// pending bucket has had a dry run, or was copied to its end.
+// LastPass estimates how long --finish takes for its quiet time and its passes, if little is left to copy. It returns
+// 0, for unknown, unless each pending bucket has had a dry run, or was copied to its end.
 func (m *Import) LastPass() time.Duration {
 	total, pending := quietTime, m.Pending()
 	if len(pending) == 0 || slices.ContainsFunc(pending, func(b *Bucket) bool { return !b.isMeasured }) {

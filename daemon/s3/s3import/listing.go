@@ -99,7 +99,7 @@ func (l *listing) hasMore() bool { return l.query != nil }
 // mayHaveMoreOf reports whether a further page may have versions of a key, because the listing has not passed that key.
 func (l *listing) mayHaveMoreOf(key string) bool { return l.hasMore() && l.last.Key <= key }
 
-// next returns the versions of the next page, and sets l.restarted.
+// next reads the next page, and returns its versions. l.restarted then has the keys that the page has listed anew.
 func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 	l.restarted = nil
 	p, err := fetch(ctx, func() (*page, error) { return l.read(ctx) })
@@ -120,13 +120,14 @@ func (l *listing) takeEntries(entries []entry) (versions []*version) {
 	for _, e := range entries {
 		isFirstOfPage := len(versions) == 0
 		if l.repeatsKey(e, isFirstOfPage) {
-			if !l.skipping {
+			if !l.skipping { // the first entry of the repetition
 				l.restarted = append(l.restarted, l.last)
 			}
 			l.skipping = true
 			continue
 		}
 		l.skipping = false
+		// A page may begin with the entry with which the page before has ended.
 		overlapsLastPage := e.Key == l.last.Key && e.VersionID == l.last.SourceID
 		if !overlapsLastPage {
 			versions = append(versions, l.takeEntry(e))
@@ -230,13 +231,14 @@ func (p *page) endsWithKey(key string) bool {
 	return len(p.Entries) > 0 && key == slices.MaxFunc(p.Entries, compareKeys).Key
 }
 
-// nextQuery returns the query for the page after p, or nil after the last. The entries must be decoded.
+// nextQuery takes the query that has brought p, and returns the one for the page after p, or nil after the last. It
+// fails if p does not say where to go on, or if the same page would come again. p's entries must be decoded.
 func (p *page) nextQuery(query url.Values) (url.Values, error) {
 	if p.IsTruncated != nil && !*p.IsTruncated {
 		return nil, nil
 	}
 	next, marker := maps.Clone(query), p.keyMarker()
-	position := map[string]string{
+	position := map[string]string{ // a listing of versions uses the first two, and one of objects the third
 		"key-marker":         marker,
 		"version-id-marker":  p.NextVersionIDMarker,
 		"continuation-token": p.NextContinuationToken,
@@ -255,10 +257,11 @@ func (p *page) nextQuery(query url.Values) (url.Values, error) {
 	return next, nil
 }
 
-// takeEntry returns the version of the next entry, and remembers it as the last.
+// takeEntry turns the next entry into a version, with the id and the place among its key's versions that it gets in
+// weedd. It remembers that version as the last, since those of the next entry depend on it.
 func (l *listing) takeEntry(e entry) *version {
 	v := e.asVersion()
-	if v.Key == l.last.Key {
+	if v.Key == l.last.Key { // a key's versions come newest first, so the one before has replaced this one
 		v.Replaced = l.last.Modified
 		v.isMisplaced = e.isSurelyLatest()
 	}
@@ -279,7 +282,7 @@ func (e entry) asVersion() *version {
 	if !v.DeleteMarker {
 		v.Size, v.ETag = e.Size, unquoted(e.ETag)
 	}
-	if e.Internal != nil {
+	if e.Internal != nil { // only MinIO sends this element, and only its listing has all headers
 		v.header = http.Header{}
 		for _, item := range e.UserMetadata.Items {
 			v.header.Add(item.XMLName.Local, item.Value)

@@ -29,7 +29,8 @@ func newMerge(r *run) *merge {
 	}
 }
 
-// compareOrder compares two versions in the order of weedd's listing: by key, the newest first.
+// compareOrder compares two versions in the order of weedd's listing: by key, the newest first. The id of a version
+// tells its place among those of its key. Only a null version, whose id is fixed, has a Place instead.
 func compareOrder(a, b *metadata.Object) int {
 	placeOfA, placeOfB := cmp.Or(a.Place, a.Version), cmp.Or(b.Place, b.Version)
 	return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(placeOfB, placeOfA))
@@ -44,7 +45,7 @@ func (m *merge) walk(ctx context.Context) error {
 		return err
 	}
 	isSourceEmpty := m.furthest.Key == ""
-	if isSourceEmpty {
+	if isSourceEmpty { // all of weedd's versions would go, but the source may only have lost its bucket
 		firstStored, err := m.stored.peek(ctx)
 		if err != nil {
 			return err
@@ -52,8 +53,8 @@ func (m *merge) walk(ctx context.Context) error {
 		if firstStored == nil { // both sides are empty
 			return nil
 		}
-		if doubt := m.CheckDrained(); doubt != nil {
-			m.spareAll(firstStored, doubt)
+		if whyNotBelieved := m.CheckDrained(); whyNotBelieved != nil {
+			m.spareAll(firstStored, whyNotBelieved)
 			return nil
 		}
 	}
@@ -76,7 +77,7 @@ func (m *merge) takeListed(ctx context.Context) error {
 			return fmt.Errorf("list the source: %w", err)
 		}
 		for _, v := range versions {
-			delete(m.named, v.Key)
+			delete(m.named, v.Key) // takeNamed is only for those keys of --keys that the listing leaves out
 			if err := cmp.Or(ctx.Err(), m.take(ctx, v)); err != nil {
 				return err
 			}
@@ -85,10 +86,10 @@ func (m *merge) takeListed(ctx context.Context) error {
 	return nil
 }
 
-// spareAll notes that all of weedd's versions stay, although the source lists none. doubt says why the empty listing is
-// not believed. first serves as the example.
-func (m *merge) spareAll(first *metadata.Object, doubt error) {
-	m.note(SourceEmpty, first, doubt.Error())
+// spareAll notes that all of weedd's versions stay, because the source's empty listing is not believed. first serves as
+// the example.
+func (m *merge) spareAll(first *metadata.Object, whyNotBelieved error) {
+	m.note(SourceEmpty, first, whyNotBelieved.Error())
 	u := m.Bucket.Usage
 	m.count(Counts{Spared: u.Objects + u.OldVersions, SparedBytes: u.Bytes})
 }
@@ -130,17 +131,19 @@ func (m *merge) checkRightsOnce(ctx context.Context, v *version) error {
 	return m.checkRights(ctx, v)
 }
 
-// takeMarker starts the work for a listed delete marker. stored is weedd's version with the marker's id, or nil.
+// takeMarker starts the work for a listed delete marker, unless weedd has that marker. stored is the version that
+// weedd's listing has at the marker's place, or nil.
 func (m *merge) takeMarker(ctx context.Context, marker *version, stored *metadata.Object) (err error) {
 	if marker.Version == metadata.NullVersion {
-		m.nullMarkers++
+		m.nullMarkers++ // for the guard against mass removals, since each may have destroyed a version
 	}
 	if m.mayHaveMoved(marker, stored) {
 		if stored, err = m.find(ctx, &marker.Object); err != nil {
 			return err
 		}
 	}
-	// With suspended versioning, a marker destroys the null version. That is a removal, so it waits with the strays.
+	// With suspended versioning, a marker destroys the null version. That is a removal, so it waits with the strays,
+	// the versions that only weedd has.
 	destroysVersion := stored != nil && !stored.DeleteMarker
 	if destroysVersion {
 		return m.strays.addReplaced(ctx, stored, marker)
@@ -152,16 +155,18 @@ func (m *merge) takeMarker(ctx context.Context, marker *version, stored *metadat
 	return nil
 }
 
-// claimStored returns weedd's copy of a listed version, or nil. It also sees to it that this copy counts as no stray.
+// claimStored returns weedd's copy of a listed version, or nil, and moves weedd's listing on to that version. It keeps
+// the copy from counting as a stray: a version that only weedd has, and that the pass may remove.
 func (m *merge) claimStored(ctx context.Context, v *version) (*metadata.Object, error) {
-	isOutOfOrder := compareOrder(&v.Object, &m.furthest) <= 0 // as SeaweedFS lists a/b before a-b
+	// The source's order may differ from weedd's. SeaweedFS, for one, lists a/b before a-b.
+	isOutOfOrder := compareOrder(&v.Object, &m.furthest) <= 0
 	if isOutOfOrder {
 		return m.claimPassed(ctx, v)
 	}
 	m.furthest = v.Object
 	stored, err := m.advanceStored(ctx, &v.Object)
 	if v.Version == metadata.NullVersion {
-		// v replaces weedd's null version of the key, even if that is at another place.
+		// v replaces weedd's null version of the key, even if that is at another place. So that one is no stray.
 		m.strays.forget(&v.Object) // in case weedd's listing has passed it
 		m.nullOfKey = v.Key        // in case it is still to come
 	}

@@ -58,24 +58,25 @@ func (d Difference) String() string {
 	return text
 }
 
-// Run sends the reads, and returns the check together with all differences. The check differs in two cases. New access
-// without a known cause refuses the finish. A right that a key or a visitor loses leaves the finish to the operator.
+// Run sends the reads to both stores, and returns the check together with all differences. Two kinds of them count for
+// the check. New access without a known cause refuses the finish of the import. A right that a key or an anonymous
+// client loses leaves it to the operator whether to finish.
 func (c Comparison) Run(ctx context.Context) (check s3import.Check, differences []Difference) {
 	callers, err := c.callers(ctx)
 	if err == nil {
 		err = c.sendAll(ctx, callers)
 	}
-	sent := 0
+	readsSent := 0
 	for _, who := range callers {
-		sent += who.sent
+		readsSent += who.sent
 		differences = append(differences, who.differences...)
 	}
 	accessKeys := len(callers) - 1 // the first is anonymous
-	check = s3import.Check{Name: Name, Detail: whatWasSent(sent, accessKeys)}
+	check = s3import.Check{Name: Name, Detail: whatWasSent(readsSent, accessKeys)}
 	noteNewAccess(&check, differences)
 	c.noteLosses(&check, differences)
 	check.End(err)
-	if check.Outcome == s3import.Held && sent == 0 {
+	if check.Outcome == s3import.Held && readsSent == 0 {
 		check.Outcome, check.Detail = s3import.NotRun, "no bucket has been imported"
 	}
 	return check, differences
@@ -90,6 +91,7 @@ func whatWasSent(sent, accessKeys int) string {
 	return fmt.Sprintf("%s at both stores, without a key and with %s", reads, volume.Count(accessKeys, "access key"))
 }
 
+// noteNewAccess adds to the check the reads that only weedd admits, unless a known cause explains that.
 func noteNewAccess(check *s3import.Check, differences []Difference) {
 	for _, d := range differences {
 		if d.IsNew && d.Cause == "" {
@@ -178,8 +180,11 @@ func (c Comparison) compare(ctx context.Context, who *caller, name string) error
 type answers struct{ there, here int }
 
 func (a answers) isNewAccess() bool { return isDenied(a.there) && a.here == http.StatusOK }
-func (a answers) isLoss() bool      { return a.there == http.StatusOK && isDenied(a.here) }
 
+// isLoss reports whether weedd denies a read that succeeds at the source. That is the grave case of isLessAccess.
+func (a answers) isLoss() bool { return a.there == http.StatusOK && isDenied(a.here) }
+
+// isLessAccess reports whether the caller learns less from weedd than from the source.
 func (a answers) isLessAccess() bool {
 	failsOnlyHere := a.there == http.StatusOK && a.here != http.StatusOK
 	hidesThatItIsMissing := a.there == http.StatusNotFound && isDenied(a.here)
@@ -254,23 +259,23 @@ func (who *caller) note(d Difference) {
 
 // sendOne is send for a single read.
 func sendOne(
-	ctx context.Context, server s3client.Options, as metadata.AccessKey, bucket string, read s3client.Request,
+	ctx context.Context, server s3client.Options, key metadata.AccessKey, bucket string, read s3client.Request,
 ) (status int, _ error) {
-	statuses, err := send(ctx, server, as, bucket, []s3client.Request{read})
+	statuses, err := send(ctx, server, key, bucket, []s3client.Request{read})
 	if err != nil {
 		return 0, err
 	}
 	return statuses[0], nil
 }
 
-// send sends reads to a store, and returns the status of each, also of a lasting refusal. It signs with the access key
-// as, unless that is empty.
+// send sends reads to a store, and returns the HTTP status of each. A refusal is such a status, and no error, unless a
+// retry could overcome it. The reads are signed with key, or are anonymous if key is empty.
 func send(
-	ctx context.Context, server s3client.Options, as metadata.AccessKey, bucket string, reads []s3client.Request,
+	ctx context.Context, server s3client.Options, key metadata.AccessKey, bucket string, reads []s3client.Request,
 ) (statuses []int, _ error) {
-	server.Bucket, server.Anonymous = bucket, as.ID == ""
-	server.VirtualHost = server.VirtualHost && bucket != ""
-	server.Signer.AccessKey, server.Signer.Secret, server.Signer.Token = as.ID, as.Secret, ""
+	server.Bucket, server.Anonymous = bucket, key.ID == ""
+	server.VirtualHost = server.VirtualHost && bucket != "" // only a bucket has a host name of its own
+	server.Signer.AccessKey, server.Signer.Secret, server.Signer.Token = key.ID, key.Secret, ""
 	store, err := s3import.OpenSource(server)
 	if err != nil {
 		return nil, err

@@ -68,6 +68,7 @@ func (c Comparison) callers(ctx context.Context) ([]*caller, error) {
 	return callers, nil
 }
 
+// resourcesOfKey returns the resources that the policies of a key name. It skips a policy that cannot be parsed.
 func resourcesOfKey(policies []metadata.KeyPolicy) (resources []string) {
 	for _, p := range policies {
 		documents := []policy.Document{{Name: p.Name, Text: p.Text}}
@@ -92,12 +93,13 @@ func (who *caller) isChangedFor(bucket string) bool {
 	if key == nil {
 		return false
 	}
-	hasRight := key.AllBuckets != rights.None || who.stored.Rights[bucket] != rights.None // no import gives one
-	wasSwitched := key.Disabled != who.planned.Key.Disabled
-	if hasRight || wasSwitched {
+	// No import gives a right to one bucket or to all, so such a right is from the operator.
+	hasRight := key.AllBuckets != rights.None || who.stored.Rights[bucket] != rights.None
+	wasEnabledOrDisabled := key.Disabled != who.planned.Key.Disabled
+	if hasRight || wasEnabledOrDisabled {
 		return true
 	}
-	if minioiam.IsUnedited(who.stored) {
+	if minioiam.IsUnedited(who.stored) { // if its policies differ all the same, the operator is not the cause
 		return false
 	}
 	return !slices.Equal(who.stored.Policies, who.planned.Policies)
@@ -108,9 +110,9 @@ func (who *caller) dependsOnConnection() bool {
 	return slices.ContainsFunc(who.planned.Policies, depends)
 }
 
-// bucketsAmong returns the buckets that a caller visits. The anonymous caller visits all. An access key gets its share
-// of maxVisits, and spends that first on the buckets that its policies name. callers is the number of all callers.
-func (who *caller) bucketsAmong(all []string, callers int) []string {
+// bucketsAmong returns the buckets in which a caller tries reads. The anonymous caller gets all. An access key gets an
+// equal share of maxVisits, and spends that first on the buckets that its policies name.
+func (who *caller) bucketsAmong(all []string, callerCount int) []string {
 	if who.isAnonymous() {
 		return all
 	}
@@ -123,8 +125,8 @@ func (who *caller) bucketsAmong(all []string, callers int) []string {
 			others = append(others, bucket)
 		}
 	}
-	share := max(1, maxVisits/callers)
-	return append(named, others...)[:min(share, len(all))]
+	bucketsPerCaller := max(1, maxVisits/callerCount)
+	return append(named, others...)[:min(bucketsPerCaller, len(all))]
 }
 
 // sample returns weedd's bucket, and the reads that a caller tries there. These cover the top of the bucket, and the

@@ -127,7 +127,8 @@ func (e *Export) Apply(ctx context.Context, store metadata.Store, o Options) (Re
 	return r.result, err
 }
 
-// apply reads the store, plans the export anew with the names that are free there, and stores what is planned.
+// apply reads the store, and translates the export again, since the names that its policies and groups get depend on
+// which are free there. It then stores the policies and groups, and last the keys, which refer to them.
 func (r *run) apply(ctx context.Context, e *Export) error {
 	if err := r.readKeys(ctx); err != nil {
 		return err
@@ -143,7 +144,7 @@ func (r *run) apply(ctx context.Context, e *Export) error {
 	r.result.Keys, r.result.Losses = append([]Key{}, e.refused...), e.losses
 	r.result.Notes = append(sortedOnce(e.notes), r.result.Notes...)
 	r.result.Warnings = append(r.result.Warnings, sortedOnce(e.warnings)...)
-	if !e.hasOldForm() {
+	if !e.hasOldForm() { // an import that 0.5.0 has begun goes on without named policies and groups
 		if err := r.applyShared(ctx, e.shared); err != nil {
 			return err
 		}
@@ -178,7 +179,8 @@ func (r *run) readKeys(ctx context.Context) error {
 	return err
 }
 
-// readBuckets finds out where the store's buckets have come from, and whether one from r.Source is finished.
+// readBuckets finds out where the store's buckets have come from, and warns of those that are not from r.Source. It
+// sets r.hasFinished and r.isOnlySource.
 func (r *run) readBuckets(ctx context.Context) error {
 	firstBucket := map[string]string{} // by source
 	page := metadata.Page{Limit: metadata.MaxPage}
@@ -236,8 +238,8 @@ func (r *run) remember(key metadata.Key) {
 	}
 }
 
-// applyAll stores the planned keys, and retires those that the export lacks. It first frees all access keys that move
-// to another key, since two keys cannot have the same one.
+// applyAll stores the planned keys, and then disables or reports the imported keys that the export lacks. It first
+// frees all access keys that move to another key, since two keys cannot have the same one.
 func (r *run) applyAll(ctx context.Context, keys []plannedKey) error {
 	notInExport := maps.Clone(r.present)
 	for _, planned := range keys {
@@ -264,10 +266,11 @@ func (r *run) read(ctx context.Context, name string) (storedKey, error) {
 	return storedKey{*answer.Key, answer.Policies}, nil
 }
 
-// put stores a key with the tags of its origin, and notes that as a change. A dry run only notes it. was is the key
-// that it replaces, or nil.
-func (r *run) put(ctx context.Context, command metadata.PutKey, state string, was *metadata.Key) error {
-	command.Replace, command.Was = was != nil, was
+// put stores a key, and notes that as a change. A dry run only notes it. The key gets the tags of its origin: the
+// source, a digest that shows later edits, and the state in which the import leaves it, such as enabled. replaced is
+// the stored key that it replaces, or nil.
+func (r *run) put(ctx context.Context, command metadata.PutKey, state string, replaced *metadata.Key) error {
+	command.Replace, command.Was = replaced != nil, replaced
 	command.Key.Further = withCreationTimes(command.Key.Further)
 	command.Key.Tags = storedKey{command.Key, command.Policies}.originTags(r.Source, state)
 	if !r.DryRun {
@@ -277,7 +280,7 @@ func (r *run) put(ctx context.Context, command metadata.PutKey, state string, wa
 		}
 	}
 	r.remember(command.Key)
-	onlyGetsOrigin := was != nil && len(was.Tags) == 0 // see addOrigin
+	onlyGetsOrigin := replaced != nil && len(replaced.Tags) == 0 // a key from 0.5.0; see addOrigin
 	if !onlyGetsOrigin {
 		r.result.changed = append(r.result.changed, command.Key.Name)
 	}
@@ -295,7 +298,8 @@ func withCreationTimes(accessKeys []metadata.AccessKey) []metadata.AccessKey {
 	return dated
 }
 
-// hasArrived reports whether a change was refused only because it was sent twice.
+// hasArrived reports whether the store has refused to put a key only because the command was sent twice, so that it has
+// the key as wanted.
 func (r *run) hasArrived(ctx context.Context, key metadata.Key, refusal error) bool {
 	if s3error.CodeOf(refusal) != s3error.PreconditionFailed {
 		return false
@@ -336,9 +340,10 @@ func (r *run) keyInTheWay(key metadata.Key) (name, accessKey string) {
 	return "", ""
 }
 
-// withReviewIfNeeded disables a planned key for review if the state of the store calls for that. A new key needs a
-// review if it comes after a finish, or has a policy or group that differs from the source's. A stored key keeps the
-// review that an earlier run has given it for these reasons.
+// withReviewIfNeeded returns the planned key disabled until the operator has reviewed it, if the store's state calls
+// for that. A new key needs a review if it is late, which means that it comes after a bucket's finish, or stale, which
+// means that one of its policies or groups differs from the source's. A stored key keeps the review that an earlier run
+// has given it for these reasons.
 func (r *run) withReviewIfNeeded(planned plannedKey) plannedKey {
 	const (
 		whyLate  = "weedd lacked it after a finish, so it may have been removed here on purpose"
@@ -382,8 +387,9 @@ func (p plannedKey) reportAs(outcome string) Key {
 	return Key{p.Key.Name, outcome, p.notes}
 }
 
-// applyToExisting compares a planned key with the stored key of that name. It updates an outdated key only if that key
-// follows the source. Any other key that differs stays as it is, and is reported.
+// applyToExisting compares a planned key with the stored key of that name, and returns the key's report. It updates an
+// outdated key only if this run follows the source, the key has come from there, and nobody has edited it. Any other
+// key that differs stays as it is.
 func (r *run) applyToExisting(ctx context.Context, planned plannedKey) (Key, error) {
 	stored, err := r.read(ctx, planned.Key.Name)
 	if err != nil {
@@ -400,7 +406,7 @@ func (r *run) applyToExisting(ctx context.Context, planned plannedKey) (Key, err
 	case difference != "":
 		return r.reportDifference(ctx, stored.Name, difference)
 	}
-	lacksOrigin := len(stored.Tags) == 0
+	lacksOrigin := len(stored.Tags) == 0 // the key is as planned, but 0.5.0 set no tags that name its source
 	if r.Follow && lacksOrigin {
 		err = r.addOrigin(ctx, stored, planned.state)
 	}
@@ -408,7 +414,7 @@ func (r *run) applyToExisting(ctx context.Context, planned plannedKey) (Key, err
 }
 
 // reportEqual returns the report of a stored key that is as planned. If the operator has enabled the key after its
-// review, the doubts about it become warnings.
+// review, the report has only its doubts: the notes that still matter then. They become warnings too.
 func (r *run) reportEqual(stored storedKey, planned plannedKey) Key {
 	hasPassedReview := planned.forReview() && !stored.Disabled
 	if !hasPassedReview {
