@@ -66,9 +66,11 @@ func (p *planner) uploadRoomFor(spec volume.Spec) uploadRoom {
 	return room
 }
 
+// measureUploadRoom computes the result of uploadRoomFor from the working directories of the nodes that are ready. If
+// there is none of the disk type of spec, the room counts as endless in volumes, so that the store is not tight.
 func (p *planner) measureUploadRoom(spec volume.Spec) uploadRoom {
 	var nodeRooms []int64
-	var oneVolumeOnEachDisk int64 // in bytes
+	var bytesOfOneVolumePerDisk int64
 	for _, s := range p.all {
 		takesNoUploads := func(d volume.DiskReport) bool { return d.Disk != spec.Disk || !s.hasWorkingDir(d) }
 		dirs := slices.DeleteFunc(slices.Clone(s.Disks), takesNoUploads)
@@ -78,7 +80,7 @@ func (p *planner) measureUploadRoom(spec volume.Spec) uploadRoom {
 		var room int64
 		for _, d := range dirs {
 			room += max(roomAboveMinimum(d)-int64(d.KeptB), 0)
-			oneVolumeOnEachDisk += d.VolumeLimit(p.settings.VolumeLimit)
+			bytesOfOneVolumePerDisk += d.VolumeLimit(p.settings.VolumeLimit)
 		}
 		nodeRooms = append(nodeRooms, max(room-s.incoming, 0))
 	}
@@ -86,13 +88,14 @@ func (p *planner) measureUploadRoom(spec volume.Spec) uploadRoom {
 		return uploadRoom{volumes: math.Inf(1)}
 	}
 	copies := min(spec.Placement.Copies(), len(nodeRooms))
-	bytes := evenShare(nodeRooms, copies)
-	onAllDisks := float64(bytes) * float64(copies)
-	return uploadRoom{bytes: bytes, volumes: onAllDisks / float64(oneVolumeOnEachDisk)}
+	uploadBytes := evenShare(nodeRooms, copies)
+	bytesOfAllCopies := float64(uploadBytes) * float64(copies)
+	return uploadRoom{bytes: uploadBytes, volumes: bytesOfAllCopies / float64(bytesOfOneVolumePerDisk)}
 }
 
-// roomiestFor returns which nodes are best for a new volume of spec: those with room for a full one on a disk that is
-// not nearly full. If too few have that much, it is those with the most room, so that the disks fill up together.
+// roomiestFor returns a test for the nodes that are best for a new volume of spec: those with room for a full one on a
+// disk that is not nearly full. If too few have that much, it accepts those with the most room, so that the disks fill
+// up together.
 func (c *candidates) roomiestFor(spec volume.Spec) func(*candidate) bool {
 	var rooms []int64
 	for _, s := range c.all {
@@ -118,9 +121,9 @@ func (s *candidate) roomForNewVolume(disk volume.DiskType) (room int64) {
 		if d.Disk != disk || !s.dirTakesCopies(d) {
 			continue
 		}
-		fullVolume := int64(d.KeptB) // a disk keeps the room of one for compactions
-		room = max(room, roomAboveMinimum(d)-fullVolume-s.incoming)
-		if room >= fullVolume && !usedAbove(d, highWatermark) {
+		fullVolumeBytes := int64(d.KeptB) // a disk keeps the room of one for compactions
+		room = max(room, roomAboveMinimum(d)-fullVolumeBytes-s.incoming)
+		if room >= fullVolumeBytes && !usedAbove(d, highWatermark) {
 			return math.MaxInt64
 		}
 	}
@@ -187,21 +190,24 @@ type shardRoom struct {
 }
 
 // shardRoomOn returns the room for shards of vol in the best directory of s, and false if s has no directory for them.
+// Unless s is compacting, the shards may borrow from the room that the directory keeps for compactions.
 func (p *planner) shardRoomOn(s *candidate, vol *Volume, code CodeSettings) (best shardRoom, ok bool) {
-	var own *volume.CopyReport // on the copy of vol that s has in sync
+	var ownCopy *volume.CopyReport // nil unless s has a copy of vol in sync
 	if volume.HasNode(vol.Entry.InSync, s.ID) {
-		own = vol.reportFrom(s.ID)
+		ownCopy = vol.reportFrom(s.ID)
 	}
 	mayBorrow := !slices.Contains(code.Compacting, s.ID)
 	for _, d := range s.Disks {
-		if !p.isDirForShards(s, d, vol.Entry, own) {
+		if !p.isDirForShards(s, d, vol.Entry, ownCopy) {
 			continue
 		}
-		whole := p.sheddableAt(Location{Node: s.ID, Dir: d.Dir}, code)
-		spare := roomAboveMinimum(d) - int64(d.KeptB) - s.incoming
-		room := shardRoom{now: spare, later: spare + whole}
+		sheddableBytes := p.sheddableAt(Location{Node: s.ID, Dir: d.Dir}, code)
+		spareBytes := roomAboveMinimum(d) - int64(d.KeptB) - s.incoming
+		room := shardRoom{now: spareBytes, later: spareBytes + sheddableBytes}
 		if mayBorrow {
-			l := loan{whole: whole, byHolder: own != nil, debt: p.debtOfHolders(vol), isLastResort: !code.AwaitsRoom}
+			l := loan{
+				whole: sheddableBytes, byHolder: ownCopy != nil, debt: p.debtOfHolders(vol), isLastResort: !code.AwaitsRoom,
+			}
 			room.now = max(room.now, s.roomWithLoan(d, l))
 		}
 		if !ok || room.now > best.now {
@@ -240,35 +246,37 @@ type loan struct {
 	isLastResort bool  // no other work frees room
 }
 
-// roomWithLoan returns the room for shards in d if they may borrow the room that d keeps for compactions.
+// roomWithLoan returns the bytes that shards of a volume may take in d, if they may borrow the room that d keeps for
+// compactions. A disk repays the loan when it sheds whole copies, so normally it lends no more than these take. It
+// lends more if it holds the volume, or if the volume's holders are in debt: they lack much of their own kept room.
 func (s *candidate) roomWithLoan(d volume.DiskReport, l loan) int64 {
-	kept := int64(d.KeptB)
-	withAllKept := roomAboveMinimum(d) - s.incoming + s.heldBackOn(d)
-	withoutLoan := withAllKept - kept
-	withMostOfMinimum := withAllKept + int64(d.MinFreeB)/8*7
-	repayable := min(l.whole, kept)
-	holdersInDebt := l.debt > 0 // only these shards can end that, so every disk lends
-	awaitsNoShards := s.incoming == s.catchingUp
+	keptBytes := int64(d.KeptB)
+	roomWithAllKept := roomAboveMinimum(d) - s.incoming + s.heldBackOn(d)
+	roomWithoutLoan := roomWithAllKept - keptBytes
+	roomWithMostOfMinimum := roomWithAllKept + int64(d.MinFreeB)/8*7
+	repayableBytes := min(l.whole, keptBytes)
+	holdersInDebt := l.debt > 0                  // only these shards can end that, so every disk lends
+	awaitsNoShards := s.incoming == s.catchingUp // all bytes on their way to s are of volumes without shards
 
 	var room int64
 	switch {
 	case holdersInDebt && l.isLastResort && awaitsNoShards: // uploads may have taken a part of the minimum too
-		room = withMostOfMinimum
+		room = roomWithMostOfMinimum
 	case holdersInDebt:
-		room = withAllKept
+		room = roomWithAllKept
 	case l.byHolder: // it is repaid at once, when it sheds its whole copy
-		room = withAllKept
+		room = roomWithAllKept
 	default:
-		room = withoutLoan + repayable
+		room = roomWithoutLoan + repayableBytes
 	}
 	if l.byHolder {
 		return room
 	}
 	// Any other disk keeps the room for its own shards of one of its whole copies. And after these have repaid what they
 	// can, its debt must not exceed the holders'. Otherwise uploads to large disks would overdraw small ones for good.
-	forOwnShards := repayable / 2
-	upToSameDebt := withoutLoan + l.whole + l.debt
-	return min(room, withMostOfMinimum-forOwnShards, upToSameDebt)
+	forOwnShards := repayableBytes / 2
+	upToSameDebt := roomWithoutLoan + l.whole + l.debt
+	return min(room, roomWithMostOfMinimum-forOwnShards, upToSameDebt)
 }
 
 // heldBackOn returns how many of the bytes that are catching up on s cannot be written to d. Such copies stop at the

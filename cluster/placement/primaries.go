@@ -63,8 +63,10 @@ func (c primaryCounts) ofVolumesLike(e *volume.Entry) map[volume.NodeID]int {
 }
 
 // gainOfHandOver rates making successor the primary of e; 0 means that it is not worth it. The gain is how many more
-// volumes the primary leads than the successor, if that is more than one and more than a tenth. But routes count
-// first, since a hand-over turns the route of e into its reverse.
+// volumes the primary leads than the successor, if that is more than one and more than a tenth of the primary's.
+//
+// But routes count first. A route is the primary and the follower of an S3 volume with two copies, and a hand-over
+// reverses it. Both directions should have equally many volumes, so evening them out beats every other gain.
 func (c primaryCounts) gainOfHandOver(e *volume.Entry, successor volume.NodeID) int {
 	if r, hasRoute := routeOf(e); hasRoute {
 		switch surplus := c.routes.surplus(r); {

@@ -62,7 +62,7 @@ func describePromotion(e *volume.Entry, c reportedCopy, abandoned []volume.NodeI
 		"the copy on node %s continues with the data it has: %s, %d bytes, from epoch %d (the newest is %d). "+
 			"Writes and deletes made after it fell behind are lost",
 		node, volume.Count(r.Files-r.Deleted, "file"), r.Size, r.Epoch, e.Epoch)
-	if slices.Contains(e.InSync, c.holder) {
+	if slices.Contains(e.InSync, c.holder) { // then the caller has listed its node too
 		abandoned = slices.DeleteFunc(abandoned, func(n volume.NodeID) bool { return n == node })
 	}
 	if len(abandoned) > 0 {

@@ -54,6 +54,7 @@ func (vol *Volume) WhyBad(h volume.Holder) string {
 	return vol.describeBad(h)
 }
 
+// describeBad says what is wrong with the bad copy h, in words that follow "the copy is".
 func (vol *Volume) describeBad(h volume.Holder) string {
 	r := vol.reportFor(h)
 	if r == nil || r.Copy != h.Copy || r.State == volume.CopyHealthy {
@@ -86,9 +87,9 @@ func (vol *Volume) isHealthy(h volume.Holder) bool {
 func Reconcile(v View, settings Settings) []Step {
 	p := newPlanner(v, settings)
 	type turn struct {
-		vol           *Volume
-		hasFailedCopy bool
-		bearable      int
+		vol            *Volume
+		hasFailedCopy  bool
+		bearableLosses int // how many more of its nodes it can lose
 	}
 	var turns []turn
 	for vol := range v.eachVolume {
@@ -96,12 +97,12 @@ func Reconcile(v View, settings Settings) []Step {
 			turns = append(turns, turn{vol, slices.ContainsFunc(vol.Entry.Joining, vol.isBad), p.bearableLosses(vol)})
 		}
 	}
-	// A node builds only some copies at a time, and these go to the volumes that can bear least. Volumes whose new copy
-	// has failed come last, since their next attempt may have to wait.
+	// A node builds only some copies at a time, so the volumes that are closest to losing files are planned first.
+	// Volumes whose new copy has failed come last, since their next attempt may have to wait.
 	slices.SortFunc(turns, func(a, b turn) int {
 		return cmp.Or(
 			falseFirst(a.hasFailedCopy, b.hasFailedCopy),
-			cmp.Compare(a.bearable, b.bearable),
+			cmp.Compare(a.bearableLosses, b.bearableLosses),
 			cmp.Compare(a.vol.Entry.Volume, b.vol.Entry.Volume),
 		)
 	})
@@ -381,14 +382,14 @@ func (p *planner) reachedSizeLimit(vol *Volume) bool {
 // one of them cannot make its copy. No file id was given out for it, so nothing is lost.
 func (p *planner) reconcileNew(vol *Volume) (Step, bool) {
 	e := vol.Entry
-	ready := true
+	allCopiesExist := true
 	for _, h := range e.InSync {
 		if why := p.whyCreationFailed(vol, h); why != "" {
 			return deletionStep(e.Volume, why), true
 		}
-		ready = ready && p.isAlive(h) && vol.isHealthy(h)
+		allCopiesExist = allCopiesExist && p.isAlive(h) && vol.isHealthy(h)
 	}
-	if !ready {
+	if !allCopiesExist {
 		return Step{}, false
 	}
 	next := *e

@@ -51,14 +51,16 @@ func (c *candidates) describeZones(eligible func(*candidate) bool) string {
 	return cmp.Or(strings.Join(there, ", "), "none")
 }
 
-// ReplicationStatus reports how the volumes that r names are replicated, and how far changes have
-// come.
+// ReplicationStatus reports on the volumes that r names: how many have each placement, how many are still changing to
+// a new one, and how many of those are stuck because no node can take a copy.
 func ReplicationStatus(v View, settings Settings, r cluster.Replication) cluster.Replicated {
-	p, named := newPlanner(v, settings), v
-	named.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes), func(vol Volume) bool { return !r.Names(vol.Entry) })
-	out, counts := cluster.Replicated{Work: OutstandingRepairs(named, settings)}, map[volume.Placement]int{}
-	for vol := range named.eachVolume {
-		counts[vol.Entry.Spec.Placement]++
+	p := newPlanner(v, settings)
+	namedView := v
+	namedView.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes), func(vol Volume) bool { return !r.Names(vol.Entry) })
+	out := cluster.Replicated{Work: OutstandingRepairs(namedView, settings)}
+	volumesByPlacement := map[volume.Placement]int{}
+	for vol := range namedView.eachVolume {
+		volumesByPlacement[vol.Entry.Spec.Placement]++
 		if !isChangingReplication(vol.Entry) && !vol.isSpreadingShards() {
 			continue
 		}
@@ -69,7 +71,7 @@ func ReplicationStatus(v View, settings Settings, r cluster.Replication) cluster
 			out.Why = cmp.Or(out.Why, fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why))
 		}
 	}
-	for placement, n := range counts {
+	for placement, n := range volumesByPlacement {
 		out.Has = append(out.Has, cluster.ReplicatedCount{Placement: placement, Volumes: n})
 	}
 	slices.SortFunc(out.Has, func(a, b cluster.ReplicatedCount) int { return cmp.Compare(a.Placement, b.Placement) })
@@ -86,14 +88,15 @@ func (vol *Volume) isSpreadingShards() bool {
 // isChangingReplication reports whether the copies of e have yet to follow a change of its replication.
 func isChangingReplication(e *volume.Entry) bool { return e.Before != nil }
 
-// markMisplacedCopies handles a volume whose replication was changed. Copies that do not fit the new
-// placement are listed as leaving, and leave when others are in sync.
+// markMisplacedCopies sends away the copies that do not fit a volume's new replication. One in sync is listed as
+// leaving, and leaves when others are in sync; a joining one is dropped at once. Nothing changes while the rack of a
+// staying copy is unknown, or no nodes allow the new placement.
 func (d *draft) markMisplacedCopies() {
 	e := &d.next
 	if !isChangingReplication(e) {
 		return
 	}
-	var staying []volume.Holder // those in sync first, the primary first of all
+	var staying []volume.Holder // by priority for largestFittingSubset: the primary, those in sync, the joining
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		switch {
 		case d.needsReplacement(h): // it goes in any case
@@ -144,9 +147,10 @@ func (d *draft) describeReplicationChange() string {
 	return text
 }
 
-// largestFittingSubset returns the largest subset of copies that can be part of one full layout of the
-// volume's placement. It tries each rack as the one with the most copies. Among equally large subsets it
-// prefers one with the first copy. It returns false if the other nodes cannot complete any such layout.
+// largestFittingSubset returns the largest subset of copies that can be part of one full layout of the volume's
+// placement. A layout has a main rack, which gets the most copies. Each rack is tried as that, and is represented by
+// one of its nodes, the anchor. Among equally large subsets it prefers one with the first copy. It returns false if the
+// other nodes cannot complete any such layout.
 func (d *draft) largestFittingSubset(copies []volume.Holder) (best []volume.Holder, ok bool) {
 	hasFirstCopy := func(subset []volume.Holder) bool { return len(subset) > 0 && subset[0] == copies[0] }
 	tried := map[zone]bool{}

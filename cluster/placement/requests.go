@@ -178,7 +178,8 @@ func (d *draft) grantYield(req volume.Request) error {
 	return nil
 }
 
-// chooseSuccessor chooses the primary that follows req.From, which yields.
+// chooseSuccessor chooses the primary that follows req.From, which yields, and returns false if no copy will do. It
+// prefers the copies that req names, and turns to the others in sync if none of those can lead.
 func (d *draft) chooseSuccessor(req volume.Request) (volume.Holder, bool) {
 	successors := slices.Clone(d.next.InSync)
 	if req.NoSpace { // its disk is full, and a successor on another full disk would not help

@@ -184,9 +184,9 @@ func (p *restorePlanner) whyCannotHold(b cluster.RestoreVolume) string {
 	return ""
 }
 
-// judgeExisting decides about a volume of a backup that the catalog has. One that is in use stays, and so does
-// one that is being filled from the same log. decided is false if an unfinished restore must start over,
-// because it is of another backup or has lost its copies.
+// judgeExisting decides about a volume of a backup that the catalog has. One that is in use stays, and so does one that
+// is being filled from the same log. decided is false if an unfinished restore must start over, because it is of
+// another backup or has lost its copies. If it is unsure, it never starts over: another backup is refused.
 func (p *restorePlanner) judgeExisting(b cluster.RestoreVolume, vol *Volume) (o cluster.RestoreOutcome, decided bool) {
 	e := vol.Entry
 	o = cluster.RestoreOutcome{State: cluster.RestoreInUse, Spec: e.Spec, Why: p.whyUnreadable(vol)}
@@ -288,11 +288,13 @@ func (p *restorePlanner) hasForeignFiles(s *candidate, id volume.ID) bool {
 	return slices.Contains(s.Blocked, id) || slices.ContainsFunc(p.allStrays[id], isForeignHere)
 }
 
-// chooseSpec returns the spec that is closest to the backup's, of those that the nodes could meet if all
-// were up. Redundancy matters more than the disk type.
+// chooseSpec returns the spec that is closest to the backup's, of those that the nodes could meet if all were up. It
+// tries the backup's replication, the collection's and the default one, or only the one that the request names. For
+// each it tries the backup's disk type and then the default type, since redundancy matters more than the type.
 func (p *restorePlanner) chooseSpec(backup volume.Spec, form volume.Form) (spec volume.Spec, err error) {
 	placements := []volume.Placement{backup.Placement, p.cat.Replication(backup.Collection, p.req.Usual), p.req.Usual}
-	if form == volume.FormShards && backup.Placement.Copies() == 1 { // SeaweedFS's shards have survived the loss of a host
+	// SeaweedFS's shards survive the loss of a host although their replication says one copy. Two copies keep that so.
+	if form == volume.FormShards && backup.Placement.Copies() == 1 {
 		placements = append([]volume.Placement{twoHosts, twoRacks, twoDataCenters}, placements...)
 	}
 	if p.req.Replication != nil {

@@ -97,7 +97,8 @@ func (r restoreSpace) hasRoom(s *candidate, kind volume.DiskType, size int64, sh
 	return s.hasFreeSlot(kind) && (d == nil || d.fsUsageWith(size) <= share)
 }
 
-// reserve returns the nodes for all copies of a volume, the primary first, and counts their space as taken.
+// reserve returns the nodes for all copies of a volume of size bytes, the primary first, and counts their space as
+// taken. It leaves out the nodes that are blocked, because they have foreign files with the volume's number.
 func (r restoreSpace) reserve(spec volume.Spec, size int64, blocked func(*candidate) bool) ([]volume.NodeID, error) {
 	for _, share := range []float64{highWatermark, restoreFillLimit} { // fill disks further only if it fits nowhere else
 		fits := func(s *candidate) bool { return !blocked(s) && r.hasRoom(s, spec.Disk, size, share) }

@@ -10,7 +10,8 @@ import (
 // A volume returns from a backup as whole copies, which take more room than its shards will. So a store that codes
 // takes a large backup in waves: a volume that does not fit yet waits until earlier ones are in shards.
 
-// goesIntoShards reports whether the settings put such a volume into shards, and whether there are nodes for them.
+// goesIntoShards reports whether a volume of spec that is restored as r will go into shards: the settings ask for that,
+// and some scheme saves space and survives enough losses on the nodes that are ready and stay.
 func (p *restorePlanner) goesIntoShards(spec volume.Spec, r volume.Restoring) bool {
 	if !p.req.Code.appliesTo(spec.Collection) || r.StaysWhole(spec) {
 		return false
@@ -29,7 +30,7 @@ func (p *restorePlanner) goesIntoShards(spec volume.Spec, r volume.Restoring) bo
 // expectsRoom reports whether erasure coding will free room, by volumes that the cluster has or that a dry run has
 // planned.
 func (p *restorePlanner) expectsRoom() bool {
-	if p.req.Code.IdleAfter == 0 {
+	if p.req.Code.IdleAfter == 0 { // no volume goes into shards by itself
 		return false
 	}
 	return len(p.req.Planned) > 0 || slices.ContainsFunc(p.view.Volumes, p.willFreeRoom)
@@ -50,8 +51,9 @@ func (p *restorePlanner) willFreeRoom(vol Volume) bool {
 	}
 }
 
-// placeBesideShards chooses nodes that keep room for the shards of earlier volumes, or lets the volume wait for such
-// room. decided is false if waiting would not help, because something else than room is lacking.
+// placeBesideShards chooses nodes for a volume of size bytes that then still have room for the shards of earlier
+// volumes. It leaves out the blocked nodes. If only room is lacking, the outcome is that the volume waits. decided is
+// false if something else is lacking, so that waiting would not help.
 func (p *restorePlanner) placeBesideShards(
 	spec volume.Spec, size int64, blocked func(*candidate) bool,
 ) (o cluster.RestoreOutcome, decided bool) {
@@ -79,7 +81,7 @@ func (r restoreSpace) keepsRoomForShards(s *candidate, kind volume.DiskType, siz
 		return s.hasFreeSlot(kind)
 	}
 	// A node reports its free space later than its copies, so the bytes of the last wave may be missing from that.
-	free := min(d.fs.freeBytes+d.fs.pendingFreeBytes, d.fs.totalBytes-d.volumeBytes)
-	kept := d.fs.minFreeBytes + 2*max(d.fs.largestCopy, size)
-	return s.hasFreeSlot(kind) && free-size >= kept
+	freeBytes := min(d.fs.freeBytes+d.fs.pendingFreeBytes, d.fs.totalBytes-d.volumeBytes)
+	bytesToKeep := d.fs.minFreeBytes + 2*max(d.fs.largestCopy, size)
+	return s.hasFreeSlot(kind) && freeBytes-size >= bytesToKeep
 }

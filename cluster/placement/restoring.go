@@ -56,7 +56,8 @@ func (p *planner) finishRestore(vol *Volume) (Step, bool) {
 	d, r := p.draftOf(vol), vol.Entry.Restoring
 	endRestoring(&d.next)
 	d.addReason("it has all %d bytes of the backup", r.Log.End)
-	hasExpiringFiles := !d.next.Spec.TTL.IsZero() && r.Log.End > superBlockSize // new files would delay their removal
+	hasRecords := r.Log.End > superBlockSize
+	hasExpiringFiles := !d.next.Spec.TTL.IsZero() && hasRecords // new files would delay their removal
 	staysClosed := r.Adopted || hasExpiringFiles || d.next.Form == volume.FormShards
 	hasRoom := r.Log.End <= p.settings.VolumeLimit/4*3
 	if d.next.State == volume.StateFull && !staysClosed && hasRoom {

@@ -12,15 +12,15 @@ import (
 // and none can be made. The error matches volume.ErrNoSpace or volume.ErrUnsatisfiable. It is nil if
 // there is room, or if nodes that are down may have some. With a collection, only its volumes count.
 //
-// The first view may lack its volumes. The function whole returns a view that has them, and is called
-// only if no new volume fits. now is the masters' time.
-func WhyNoRoom(nodes View, whole func() View, collection string, p volume.Placement, now time.Time) error {
+// The view nodes may lack its volumes. fullView returns one that has them, and is called only if no new
+// volume fits. now is the masters' time.
+func WhyNoRoom(nodes View, fullView func() View, collection string, p volume.Placement, now time.Time) error {
 	req := GrowRequest{Spec: volume.Spec{Placement: p, Disk: usualDisk(nodes.Nodes)}}
 	_, err := ChooseNodes(View{Nodes: nodes.Nodes}, req)
 	if err == nil || errors.Is(err, ErrAway) {
 		return nil
 	}
-	v := whole()
+	v := fullView()
 	c := newCandidates(v)
 	for vol := range v.eachVolume {
 		spec := vol.Entry.Spec
@@ -32,7 +32,7 @@ func WhyNoRoom(nodes View, whole func() View, collection string, p volume.Placem
 			return nil
 		}
 	}
-	if _, helps := FreeSlots(v, req, now); helps {
+	if _, helps := FreeSlots(v, req, now); helps { // deleting empty volumes makes room for a new one
 		return nil
 	}
 	return err

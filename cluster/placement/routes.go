@@ -40,30 +40,31 @@ func (n routeCounts) add(e *volume.Entry) {
 // surplus returns how many more volumes have the route r than its reverse.
 func (n routeCounts) surplus(r route) int { return n[r] - n[r.reversed()] }
 
-// missingRoutes returns how many volumes of spec to create, so that any two nodes share two. It returns 0 if that
-// takes more than the target of writable volumes. These volumes only save traffic, so it also returns 0 while there are
-// few files, a volume is being created or lacks a copy, or a node is not ready or is short of space.
+// missingRoutes returns how many volumes of spec to create, so that any two nodes share two: one for each route, or
+// order of primary and follower. It returns 0 if that takes more than the target of writable volumes. These volumes
+// only save traffic, so it also returns 0 while there are few files, a volume is being created or lacks a copy, or a
+// node is not ready or is short of space.
 func (c *candidates) missingRoutes(v View, spec volume.Spec, d demand, settings Settings) int {
 	isSettled := d.creating == 0 && d.complete >= d.open
 	if !hasRoutes(spec) || d.files < fewFiles || !isSettled {
 		return 0
 	}
-	target, nodes := settings.writableTarget(spec), 0
+	targetVolumes, nodeCount := settings.writableTarget(spec), 0
 	for _, s := range c.all {
 		if s.Drain.Node || s.countsAsLost(settings) {
 			continue
 		}
-		isShortOfSpace := s.freeSlots[spec.Disk] < 2*target || len(NearlyFullDirs(s.Disks)) > 0
+		isShortOfSpace := s.freeSlots[spec.Disk] < 2*targetVolumes || len(NearlyFullDirs(s.Disks)) > 0
 		if !s.Ready || isShortOfSpace {
 			return 0
 		}
-		nodes++
+		nodeCount++
 	}
-	wanted := nodes * (nodes - 1) // one route from each node to each other
-	if wanted > target {
+	wantedRoutes := nodeCount * (nodeCount - 1) // one route from each node to each other
+	if wantedRoutes > targetVolumes {
 		return 0
 	}
-	return countUsefulRoutes(v, spec, wanted)
+	return countUsefulRoutes(v, spec, wantedRoutes)
 }
 
 // countUsefulRoutes places up to limit new volumes on paper, and counts them until one falls on two nodes that share

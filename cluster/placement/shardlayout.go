@@ -24,20 +24,21 @@ type shardLayout struct {
 // Values for the extraHosts of survivesLosses.
 const noExtraHost, oneExtraHost = 0, 1
 
-// chooseShardLayout chooses how many shards a volume gets and on which nodes, or says why there is no layout. It takes
-// the first scheme that saves space and that placeShards can place. A later scheme takes more space for good. So the
-// volume waits if a scheme lacks only room that other work may free.
+// chooseShardLayout chooses how many shards a volume gets and on which nodes, or says why there is no layout. Of the
+// schemes (numbers of data and parity shards, the widest first) it takes the first that saves space and that
+// placeShards can place. A narrower scheme takes more space for good. So the volume waits if a scheme lacks only room
+// that other work may free.
 func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayout, blocker noConversion) {
 	size, rooms := vol.reportFrom(vol.Entry.Primary).Committed, p.shardRoomsFor(vol, code)
-	why := "it is so small that shards would not save space"
-	lackedRoom := "" // the last scheme that has lacked nothing else
+	why := "it is so small that shards would not save space" // holds if the loop skips every scheme
+	schemeWithoutRoom := ""                                  // the last one that lacked only room, as in "4+2"
 	for _, scheme := range code.shardSchemes() {
 		if !scheme.savesSpace(vol.Entry, size) {
 			continue
 		}
 		l, why = p.placeShards(scheme, vol, rooms)
 		if why == "" {
-			l.insteadOf = lackedRoom
+			l.insteadOf = schemeWithoutRoom
 			return l, noConversion{}
 		}
 		if !p.wouldFitWithRoom(scheme, vol, rooms) {
@@ -46,7 +47,7 @@ func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayo
 		if code.AwaitsRoom {
 			return shardLayout{}, noConversion{why: "it waits for the room that other volumes are freeing", passing: true}
 		}
-		lackedRoom = fmt.Sprintf("%d+%d", scheme.data, scheme.parity)
+		schemeWithoutRoom = fmt.Sprintf("%d+%d", scheme.data, scheme.parity)
 	}
 	return shardLayout{}, noConversion{why: why, tooFewNodes: true}
 }
@@ -116,30 +117,30 @@ func (p *planner) placeShards(
 	for _, h := range vol.Entry.InSync {
 		l.nodes = append(l.nodes, p.byID[h.Node])
 	}
-	isNoChoice := func(s *candidate) bool { return slices.Contains(l.nodes, s) || rooms[s].now < shardLength }
-	others := slices.DeleteFunc(slices.Clone(p.all), isNoChoice)
-	eligibleButFull := len(rooms) - len(l.nodes) - len(others)
+	isUsedOrFull := func(s *candidate) bool { return slices.Contains(l.nodes, s) || rooms[s].now < shardLength }
+	spareNodes := slices.DeleteFunc(slices.Clone(p.all), isUsedOrFull)
+	fullNodeCount := len(rooms) - len(l.nodes) - len(spareNodes) // eligible, but without room for one shard
 	for {
 		l.distribute(placement, rooms, shardLength)
 		if l.survivesLosses(placement, noExtraHost) {
 			why = l.whyTooFull(rooms, shardLength)
 		} else {
-			why = l.whyTooFewNodes(placement, p) + describeWithoutRoom(eligibleButFull)
+			why = l.whyTooFewNodes(placement, p) + describeWithoutRoom(fullNodeCount)
 		}
 		survivesExtra := l.survivesLosses(placement, oneExtraHost)
-		usesAllNodes := !slices.Contains(l.parts, 0)
+		usesAllNodes := !slices.Contains(l.parts, 0) // each node has got a shard
 		beatsEarlier := usesAllNodes && (survivesExtra || isPressed)
 		if isValid := why == ""; isValid && (best.nodes == nil || beatsEarlier) {
 			best = shardLayout{data: l.data, parity: l.parity, nodes: slices.Clone(l.nodes), parts: l.parts}
 		}
 		isGoodEnough := best.nodes != nil && survivesExtra
-		cannotGrow := len(others) == 0 || len(l.nodes) == l.data+l.parity // each node needs a shard
+		cannotGrow := len(spareNodes) == 0 || len(l.nodes) == l.data+l.parity // each node needs a shard
 		if isGoodEnough || cannotGrow {
 			break
 		}
-		next := l.chooseNextNode(others, vol.Entry.Volume, rooms, isPressed)
+		next := l.chooseNextNode(spareNodes, vol.Entry.Volume, rooms, isPressed)
 		l.nodes = append(l.nodes, next)
-		others = slices.DeleteFunc(others, func(s *candidate) bool { return s == next })
+		spareNodes = slices.DeleteFunc(spareNodes, func(s *candidate) bool { return s == next })
 	}
 	if best.nodes == nil {
 		return best, why
@@ -224,9 +225,9 @@ func (l *shardLayout) nodesInRack(s *candidate) (n int) {
 	return n
 }
 
-// distribute sets l.parts. It gives each shard in turn to the node with the fewest shards. If placement p is to survive
-// the loss of data centers or racks, those with the fewest shards come first. Among equal nodes that have a shard
-// already, one with room for another comes first, and then the roomiest.
+// distribute sets l.parts, the shards of each node. It gives each shard in turn to the node with the fewest shards. If
+// placement p is to survive the loss of data centers or racks, the data center or rack with the fewest shards counts
+// before that. Among equal nodes that have a shard already, one with room for another comes first, then the roomiest.
 func (l *shardLayout) distribute(p volume.Placement, rooms map[*candidate]shardRoom, shardLength int64) {
 	otherDCs, otherRacks, _ := p.Digits()
 	inDC, inRack, onNode := map[string]int{}, map[zone]int{}, make([]int, len(l.nodes)) // shards so far
@@ -239,9 +240,9 @@ func (l *shardLayout) distribute(p volume.Placement, rooms map[*candidate]shardR
 		if otherDCs+otherRacks > 0 {
 			byRack = cmp.Compare(inRack[a.zone()], inRack[b.zone()])
 		}
-		if onNode[i] > 0 { // byRoom counts only if j has as many
-			needs := int64(onNode[i]+1) * shardLength
-			fitsFirst := trueFirst(rooms[a].now >= needs, rooms[b].now >= needs)
+		if onNode[i] > 0 { // byRoom only breaks ties, so whenever it counts, b has as many shards as a
+			bytesWithOneMore := int64(onNode[i]+1) * shardLength
+			fitsFirst := trueFirst(rooms[a].now >= bytesWithOneMore, rooms[b].now >= bytesWithOneMore)
 			byRoom = cmp.Or(fitsFirst, cmp.Compare(rooms[b].later, rooms[a].later))
 		}
 		return cmp.Or(byDC, byRack, cmp.Compare(onNode[i], onNode[j]), byRoom)
@@ -282,22 +283,23 @@ func (l *shardLayout) dealShards(counts []int) {
 // left then for deletions to go on.
 func (l *shardLayout) survivesLosses(p volume.Placement, extraHosts int) bool {
 	otherDCs, otherRacks, otherNodes := p.Digits()
-	dcs, racks, hosts := map[string]int{}, map[zone]int{}, map[volume.NodeID]int{}
+	shardsInDC, shardsInRack, shardsOnHost := map[string]int{}, map[zone]int{}, map[volume.NodeID]int{}
 	for i, s := range l.nodes {
 		n := bits.OnesCount32(l.parts[i])
 		if n == 0 {
 			continue
 		}
-		dcs[s.DataCenter] += n
-		racks[s.zone()] += n
-		hosts[s.ID] += n
+		shardsInDC[s.DataCenter] += n
+		shardsInRack[s.zone()] += n
+		shardsOnHost[s.ID] += n
 	}
-	lostHosts := otherDCs + otherRacks + otherNodes
-	deletionsGoOn := len(hosts)-lostHosts > lostHosts // rule R20
+	lostHosts := otherDCs + otherRacks + otherNodes // copies survive the loss of all but one
+	// A deletion must reach more hosts than may be lost (rule R20), also after such a loss.
+	deletionsGoOn := len(shardsOnHost)-lostHosts > lostHosts
 	return deletionsGoOn &&
-		worstCaseLoss(dcs, otherDCs) <= l.parity &&
-		worstCaseLoss(racks, otherDCs+otherRacks) <= l.parity &&
-		worstCaseLoss(hosts, lostHosts+extraHosts) <= l.parity
+		worstCaseLoss(shardsInDC, otherDCs) <= l.parity &&
+		worstCaseLoss(shardsInRack, otherDCs+otherRacks) <= l.parity &&
+		worstCaseLoss(shardsOnHost, lostHosts+extraHosts) <= l.parity
 }
 
 // maxDuplicateTries bounds the complete assignments of shards that resolveDuplicates checks.
@@ -388,8 +390,8 @@ func shardsOnFullest(n, nodes, shards int) int {
 // whyTooFewNodes explains why the shards of l do not survive the losses that placement p
 // requires: how many nodes they need, and how many are eligible.
 func (l *shardLayout) whyTooFewNodes(p volume.Placement, pl *planner) string {
-	all, need := l.data+l.parity, l.nodesNeeded(p)
-	if need > all {
+	shardCount, minNodes := l.data+l.parity, l.nodesNeeded(p)
+	if minNodes > shardCount {
 		return fmt.Sprintf("%d+%d shards survive fewer failures than copies with placement %s, on any number of nodes",
 			l.data, l.parity, p)
 	}
@@ -398,8 +400,8 @@ func (l *shardLayout) whyTooFewNodes(p volume.Placement, pl *planner) string {
 		where = " in one rack"
 	}
 	why := fmt.Sprintf("%d+%d shards need %d nodes%s; %d %s eligible",
-		l.data, l.parity, need, where, len(l.nodes), volume.Agree(len(l.nodes), "is", "are"))
-	if len(l.nodes) >= need {
+		l.data, l.parity, minNodes, where, len(l.nodes), volume.Agree(len(l.nodes), "is", "are"))
+	if len(l.nodes) >= minNodes { // their number is enough, so the fault is in where they are
 		why = fmt.Sprintf("%d+%d shards would not survive the failures that placement %s survives: "+
 			"the %d eligible nodes are in too few racks or data centers", l.data, l.parity, p, len(l.nodes))
 	}
@@ -409,17 +411,18 @@ func (l *shardLayout) whyTooFewNodes(p volume.Placement, pl *planner) string {
 	return why
 }
 
-// WhyNoShards says why volumes with placement p never go into shards on so many nodes of one rack; "" if they can.
+// WhyNoShards says why volumes with placement p never go into shards on so many nodes of one rack; "" if some scheme
+// will do. The reason is that of the last, narrowest scheme, and its words have the shards as their subject.
 func (c CodeSettings) WhyNoShards(p volume.Placement, nodes int) (why string) {
 	for _, scheme := range c.shardSchemes() {
-		shards, needed := scheme.data+scheme.parity, scheme.nodesNeeded(p)
+		shards, minNodes := scheme.data+scheme.parity, scheme.nodesNeeded(p)
 		switch {
 		case shards >= scheme.data*p.Copies():
 			why = "would take no less space than copies"
-		case needed > shards:
+		case minNodes > shards:
 			why = "would survive fewer losses than copies"
-		case needed > nodes:
-			why = fmt.Sprintf("need %d disks, and there are %d", needed, nodes)
+		case minNodes > nodes:
+			why = fmt.Sprintf("need %d disks, and there are %d", minNodes, nodes)
 		default:
 			return ""
 		}

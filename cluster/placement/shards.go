@@ -30,7 +30,7 @@ func (p *planner) reconcileInShards(vol *Volume) (Step, bool) {
 		d.replaceWholeCopies,
 		d.dropRedundantHolder,
 	}
-	// Otherwise a new copy would stay empty, and keep its node from taking shards that turn up.
+	// With too few shards to build from, a new copy would stay empty, and keep its node from taking shards that turn up.
 	if p.canRebuildShards(vol) {
 		steps = append(steps, d.reassignShards)
 	}
@@ -92,7 +92,8 @@ func (d *draft) applyReplicationToShards() {
 		return
 	}
 	if d.next.Coding.Stage == volume.CodingDone {
-		if l, _ := d.layoutOf(d.holdersAndParts()); l.resolveDuplicates(d.next.Spec.Placement) {
+		layout, _ := d.layoutOf(d.holdersAndParts())
+		if survivesAsItIs := layout.resolveDuplicates(d.next.Spec.Placement); survivesAsItIs {
 			d.next.Before = nil
 			d.addReason("its shards survive the loss of as many hosts as copies with replication %s would",
 				d.next.Spec.Placement)
@@ -128,10 +129,10 @@ func (d *draft) spreadShards(added []*candidate, shards []uint32) {
 func (d *draft) planSpread() (added []*candidate, shards []uint32) {
 	holders, parts := d.holdersAndParts()
 	l, _ := d.layoutOf(holders, parts)
-	present := len(l.nodes)
-	others := d.nodesToSpreadTo(holders)
+	holderCount := len(l.nodes) // the loop appends the added nodes after these
+	spareNodes := d.nodesToSpreadTo(holders)
 	for !l.survivesLosses(d.next.Spec.Placement, noExtraHost) {
-		if len(others) == 0 || present == 0 {
+		if len(spareNodes) == 0 || holderCount == 0 {
 			return nil, nil
 		}
 		order := fewestShardsFirst(l.parts)
@@ -141,10 +142,10 @@ func (d *draft) planSpread() (added []*candidate, shards []uint32) {
 		}
 		shard := lowestShard(l.parts[fullest])
 		l.parts[fullest] &^= shard
-		l.nodes, l.parts = append(l.nodes, others[0]), append(l.parts, shard)
-		others = others[1:]
+		l.nodes, l.parts = append(l.nodes, spareNodes[0]), append(l.parts, shard)
+		spareNodes = spareNodes[1:]
 	}
-	return l.nodes[present:], l.parts[present:]
+	return l.nodes[holderCount:], l.parts[holderCount:]
 }
 
 // nodesToSpreadTo lists the nodes besides the holders that may take a shard, now or later, the best first.
@@ -223,7 +224,7 @@ func (d *draft) lostShards(h volume.Holder) uint32 {
 	return r.Shards.Lost & d.next.Coding.Shards(h.Copy)
 }
 
-// holdersAndParts returns the holders, those in sync first, and the shards of each.
+// holdersAndParts returns the holders, those in sync first, and the part of each: its shards, with a bit for each.
 func (d *draft) holdersAndParts() (holders []volume.Holder, parts []uint32) {
 	holders = d.nextHolders()
 	for _, h := range holders {
@@ -382,11 +383,12 @@ func (d *draft) unassignedShards() uint32 {
 	return unassigned
 }
 
-// reassignShards plans at most one change that gives a new holder to shards which no staying copy has. A copy stays
-// unless it is bad, is leaving, or has been down for long.
+// reassignShards plans at most one change that finds a new holder for shards. It begins with the shards that a holder
+// has lost or has to give up, because it is bad, is leaving, or has been down for long. Then come those that the entry
+// assigns to no holder. A volume that is being decoded needs neither, if it has enough copies to become whole.
 func (d *draft) reassignShards() {
-	if d.next.Coding.Stage == volume.CodingPlain && d.chooseWholeCopies() != nil {
-		return // the volume is being decoded, and has enough copies for that
+	if isDecoding := d.next.Coding.Stage == volume.CodingPlain; isDecoding && d.hasEnoughCopiesToDecode() {
+		return
 	}
 	holders, parts := d.holdersAndParts()
 	retained := d.retainedShards()
@@ -396,7 +398,16 @@ func (d *draft) reassignShards() {
 			return // the next change must be planned on the result of this one
 		}
 	}
-	withoutHolder := d.next.Coding.All() // as after a recovery of the masters
+	d.assignShardsWithoutHolder(parts)
+}
+
+// hasEnoughCopiesToDecode reports whether enough copies can become whole, on nodes that the placement allows.
+func (d *draft) hasEnoughCopiesToDecode() bool { return d.chooseWholeCopies() != nil }
+
+// assignShardsWithoutHolder looks for a holder for the shards that are in none of the holders' parts. A recovery of the
+// masters can leave such shards.
+func (d *draft) assignShardsWithoutHolder(parts []uint32) {
+	withoutHolder := d.next.Coding.All()
 	for _, part := range parts {
 		withoutHolder &^= part
 	}
@@ -404,7 +415,7 @@ func (d *draft) reassignShards() {
 		return
 	}
 	d.addShardHolder(noHolder, withoutHolder)
-	if !d.hasChanged() && bits.OnesCount32(withoutHolder) > 1 { // no node may take them all, but perhaps one of them
+	if !d.hasChanged() && bits.OnesCount32(withoutHolder) > 1 { // a single shard may find a place where all did not
 		d.addShardHolder(noHolder, lowestShard(withoutHolder))
 	}
 }
@@ -448,6 +459,7 @@ func (d *draft) canDropBadCopy(h volume.Holder) bool {
 	case d.vol.exactReport(h).Shards.Here == 0: // it has nothing to read
 		return true
 	}
+	// It has failed, but has shards to read. Nobody needs them if another copy is whole, or all others are complete.
 	others := slices.DeleteFunc(d.nextHolders(), func(other volume.Holder) bool { return other == h })
 	return slices.ContainsFunc(others, d.hasWholeVolume) || isTrueOfAll(others, d.hasItsShards)
 }
@@ -557,22 +569,22 @@ func (d *draft) chooseNodeForShards(h volume.Holder, shards uint32) (best *candi
 // copy of the volume, and has room. With it, the volume survives enough losses.
 func (d *draft) nodesForShards(h volume.Holder, shards uint32) (nodes []*candidate) {
 	holders, parts := d.partsWithout(h)
-	taken := d.reservedNodes() // a new copy there would displace a stray copy with useful shards
+	excludedNodes := d.reservedNodes() // a new copy there would displace a stray copy with useful shards
 	for _, holder := range holders {
 		if leavesAtOnce := holder == h && d.canDropBadCopy(h); !leavesAtOnce {
-			taken = append(taken, holder.Node)
+			excludedNodes = append(excludedNodes, holder.Node)
 		}
 	}
-	var size int64
+	var shardBytes int64
 	if r := d.vol.reportFrom(d.next.Primary); r != nil {
-		size = r.Shards.Length * int64(bits.OnesCount32(shards))
+		shardBytes = r.Shards.Length * int64(bits.OnesCount32(shards))
 	}
-	placedLater := d.unassignedShards() &^ shards
+	placedLater := d.unassignedShards() &^ shards // other shards without a holder, which a later step places
 	for _, s := range d.all {
-		if slices.Contains(taken, s.ID) || !d.mayHoldShards(s, &d.next) {
+		if slices.Contains(excludedNodes, s.ID) || !d.mayHoldShards(s, &d.next) {
 			continue
 		}
-		if d.fitsRebuild(s, size) && d.survivesWith(holders, parts, s, shards, placedLater) {
+		if d.fitsRebuild(s, shardBytes) && d.survivesWith(holders, parts, s, shards, placedLater) {
 			nodes = append(nodes, s)
 		}
 	}
@@ -640,10 +652,10 @@ func (d *draft) survives(holders []volume.Holder, parts []uint32) bool {
 // that the volume survives enough losses.
 func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 	holders, parts := d.holdersAndParts()
-	final := make([]uint32, len(holders)) // the shards of each holder once all is done
+	finalParts := make([]uint32, len(holders)) // the shards of each holder once all is done
 	for i, holder := range holders {
 		if givesUpAll := holder == h && d.partNeedsReplacement(h); !givesUpAll {
-			final[i] = parts[i] &^ d.lostShards(holder)
+			finalParts[i] = parts[i] &^ d.lostShards(holder)
 		}
 	}
 	canTake := func(i int, bit uint32) bool {
@@ -651,15 +663,15 @@ func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 		return everHad&bit == 0 && d.canTakeAnotherShard(holders[i])
 	}
 	for bit := range eachShard(shards) {
-		if placed := d.placeShard(holders, final, bit, canTake); !placed { // it adds the shard to final
+		if placed := d.placeShard(holders, finalParts, bit, canTake); !placed { // it adds the shard to finalParts
 			return
 		}
 	}
 	for i, holder := range holders {
-		if added := final[i] &^ parts[i]; added != 0 {
+		if added := finalParts[i] &^ parts[i]; added != 0 {
 			d.byID[holder.Node].incoming += d.vol.bytesOfShards(added)
 		}
-		parts[i] |= final[i] // it keeps its old shards too, until the new holders have built theirs
+		parts[i] |= finalParts[i] // it keeps its old shards too, until the new holders have built theirs
 	}
 	d.addReason("%s", d.whyShardsMove(h))
 	d.addReason("other copies take over the shards")
@@ -685,7 +697,8 @@ func (d *draft) canTakeAnotherShard(h volume.Holder) bool {
 
 // placeShard adds one shard, given as a bit, to the part of a holder in final, such that the volume survives enough
 // losses. It returns false if no holder will do. The holders with the fewest shards are tried first. If one would then
-// have too many, it tries to pass one of its others on to a second holder.
+// have too many, it tries to pass one of its others on to a second holder. canTake says whether the holder with an
+// index may get a shard.
 func (d *draft) placeShard(holders []volume.Holder, final []uint32, bit uint32, canTake func(int, uint32) bool) bool {
 	order := fewestShardsFirst(final)
 	for _, taker := range order {

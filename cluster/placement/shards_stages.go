@@ -20,6 +20,8 @@ func (d *draft) finishCodingStage() {
 	}
 }
 
+// finishEncoding ends the stage CodingBegun once every holder has confirmed all its shards. If one reports that it
+// cannot create them, the encoding is given up instead.
 func (d *draft) finishEncoding() {
 	c, e := d.next.Coding, d.vol.Entry
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
@@ -30,7 +32,7 @@ func (d *draft) finishEncoding() {
 	}
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		if part := c.Shards(h.Copy); d.confirmedShards(h)&part != part {
-			return // it lacks some of its shards yet
+			return // it still lacks some of its shards
 		}
 	}
 	c.Stage = volume.CodingDone
@@ -103,7 +105,7 @@ func (d *draft) mayYetProveWhole(h volume.Holder) bool {
 		return false
 	}
 	r := d.vol.exactReport(h)
-	return r == nil || r.Whole > 0
+	return r == nil || r.Whole > 0 // it has not reported, or was whole by an earlier version of the entry
 }
 
 // endRequestForShards removes an operator's mark for shards. The mark stays while the shards are being made,
@@ -155,6 +157,7 @@ func (d *draft) replaceWholeCopies() {
 	if !found || slices.Equal(newChoice, c.Whole) {
 		return
 	}
+	// A copy that is given up is replaced in any case; one that failed to decode only if the new choice has the room.
 	if d.isGivenUp(h) || d.haveRoomToDecode(newChoice) {
 		c.Whole = newChoice
 		d.addReason("node %s cannot rebuild a whole copy; another node will", h.Node)
@@ -186,14 +189,14 @@ func (d *draft) isGivenUp(h volume.Holder) bool {
 // haveRoomToDecode reports whether each of these copies is whole already, or has the room to become whole. Otherwise a
 // decoding would only pass from one full disk to the next.
 func (d *draft) haveRoomToDecode(copies []volume.CopyID) bool {
-	needed := 2 * d.next.Coding.End // a node demands room for the whole copy, and for its compaction
+	neededBytes := 2 * d.next.Coding.End // a node demands room for the whole copy, and for its compaction
 	for _, h := range d.next.InSync {
 		r := d.vol.exactReport(h)
 		hasToDecode := slices.Contains(copies, h.Copy) && r != nil && r.Whole == 0
 		if !hasToDecode {
 			continue
 		}
-		if disk, isKnown := d.diskOfCopy(d.vol, h); isKnown && roomAboveMinimum(disk) < needed {
+		if disk, isKnown := d.diskOfCopy(d.vol, h); isKnown && roomAboveMinimum(disk) < neededBytes {
 			return false
 		}
 	}

@@ -25,8 +25,8 @@ func (vol *Volume) shardsInReport(r *volume.CopyReport) uint32 {
 	return r.Shards.Here
 }
 
-// availableShards returns the shards that the holders on alive nodes have, apart from except. A holder
-// that has not reported yet counts with its part.
+// availableShards returns the shards that the holders on alive nodes have, apart from the holder except, which may be
+// noHolder. A copy in sync that has not reported yet counts with the shards that the entry assigns to it.
 func (d *draft) availableShards(except volume.Holder) (here uint32) {
 	for _, h := range d.nextHolders() {
 		switch r := d.vol.exactReport(h); {
@@ -171,12 +171,12 @@ func (d *draft) tryRejoin(copies []reportedCopy) bool {
 		trial.addReason("the missing shards %v were found on node %s",
 			volume.ShardNumbers(c.report.Shards.Here), c.holder.Node)
 	}
-	ofDisplacedHolders := d.next.Coding.Assigned() &^ next.Coding.Assigned()
-	if ofDisplacedHolders != 0 {
-		if target, _ := trial.chooseNodeForShards(noHolder, ofDisplacedHolders); target == nil {
+	shardsWithoutHolder := d.next.Coding.Assigned() &^ next.Coding.Assigned()
+	if shardsWithoutHolder != 0 {
+		if target, _ := trial.chooseNodeForShards(noHolder, shardsWithoutHolder); target == nil {
 			return false
 		}
-		trial.addShardHolder(noHolder, ofDisplacedHolders)
+		trial.addShardHolder(noHolder, shardsWithoutHolder)
 	}
 	d.next, d.reasons = trial.next, trial.reasons
 	return true

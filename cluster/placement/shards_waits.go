@@ -53,16 +53,16 @@ func (p *planner) shardsToRebuild(vol *Volume) (copies int, bytes int64) {
 	if d.next.Coding.Stage != volume.CodingDone {
 		return 0, 0
 	}
-	uncounted := d.missingShards()
+	uncountedShards := d.missingShards()
 	for _, h := range slices.Concat(d.next.Joining, d.next.InSync) { // a shard counts for its new holder, if it has one
-		part := d.next.Coding.Shards(h.Copy) & uncounted
+		part := d.next.Coding.Shards(h.Copy) & uncountedShards
 		isAwaited := slices.Contains(d.next.InSync, h) && p.isExpectedBack(h)
 		if part == 0 || isAwaited {
 			continue
 		}
 		copies++
 		bytes += d.bytesToBuild(h, part)
-		uncounted &^= part
+		uncountedShards &^= part
 	}
 	return copies, bytes
 }
@@ -85,6 +85,8 @@ func (p *planner) isExpectedBack(h volume.Holder) bool {
 	return !p.isOverdue(h)
 }
 
+// shardLength returns the bytes of one shard of vol: the most that any copy reports, or during the encoding at least
+// an estimate from the length of the prefix.
 func (vol *Volume) shardLength() (length int64) {
 	if c := vol.Entry.Coding; c != nil && c.Stage == volume.CodingBegun { // no copy may have reported shards yet
 		length = c.End / int64(c.Data)
@@ -114,14 +116,14 @@ func (vol *Volume) expectedBytes(h volume.Holder) int64 {
 // whyShardsStuck says why shards that need another holder cannot get one; "" if they can.
 func (p *planner) whyShardsStuck(vol *Volume) string {
 	d := p.withoutCopyLimit().draftOf(vol)
-	homeless := d.shardsThatNeedHolder()
-	if homeless == 0 {
+	needHolder := d.shardsThatNeedHolder()
+	if needHolder == 0 {
 		return d.whySpreadIsStuck()
 	}
 	if d.next.Coding.Stage == volume.CodingPlain { // the volume is leaving its shards anyway
 		return ""
 	}
-	d.reassignShards() // as a trial
+	d.reassignShards() // on a draft that is thrown away, to see whether a plan would find a holder
 	if d.hasChanged() {
 		return ""
 	}
@@ -129,7 +131,7 @@ func (p *planner) whyShardsStuck(vol *Volume) string {
 		"no further node is eligible, and the current holders lack the space, "+
 		"or would have too many shards to survive a failure; "+
 		"replace what was lost, add a node, or, if there is room for whole copies, "+
-		"return to them with weedd code --undo %d", volume.ShardNumbers(homeless), vol.Entry.Volume)
+		"return to them with weedd code --undo %d", volume.ShardNumbers(needHolder), vol.Entry.Volume)
 }
 
 // shardsThatNeedHolder returns the shards that no staying copy has. It adds those of each copy that has to go, if the
@@ -182,13 +184,14 @@ func (c *candidates) hasTooFewShards(vol *Volume) bool {
 	return bits.OnesCount32(available) < e.Coding.Data
 }
 
-// shardWaitReasons says what a volume in shards waits for.
+// shardWaitReasons says what a volume in shards waits for: at most one reason for each holder, and then one for the
+// shards that cannot be rebuilt now. If it waits for nothing, the only reason is NothingToDo.
 func (p *planner) shardWaitReasons(vol *Volume) (out []string) {
 	addf := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	d := p.draftOf(vol)
 	e, c := vol.Entry, vol.Entry.Coding
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
-		part, has, trouble := c.Shards(h.Copy), d.confirmedShards(h), d.codingError(h)
+		assigned, confirmed, trouble := c.Shards(h.Copy), d.confirmedShards(h), d.codingError(h)
 		switch {
 		case trouble != "":
 			addf("node %s reports: %s", h.Node, trouble)
@@ -202,8 +205,8 @@ func (p *planner) shardWaitReasons(vol *Volume) (out []string) {
 			if isChosen := slices.Contains(c.Whole, h.Copy); isChosen && !d.staysWhole(h) {
 				addf("node %s is rebuilding a whole copy", h.Node)
 			}
-		case part&^has != 0:
-			addf("node %s is creating the shards %v", h.Node, volume.ShardNumbers(part&^has))
+		case assigned&^confirmed != 0:
+			addf("node %s is creating the shards %v", h.Node, volume.ShardNumbers(assigned&^confirmed))
 		}
 	}
 	switch why, unassigned := p.whyShardsStuck(vol), d.unassignedShards(); {

@@ -58,18 +58,18 @@ func Shortages(v View, settings Settings, threshold float64) (out []Shortage) {
 	copies, strayBytes := c.copiesOnTightDisks(v), c.bytesOfStrays(v.Strays)
 	for _, s := range c.all {
 		for _, d := range s.Disks {
-			here, mayBeShort := copies[fileSystemOf(s.ID, d)] // copies has a key for each such file system
+			copiesHere, mayBeShort := copies[fileSystemOf(s.ID, d)] // copies has a key for each such file system
 			if !mayBeShort || !s.Alive {
 				continue
 			}
-			stored, largestCompaction := strayBytes[fileSystemOf(s.ID, d)], int64(0)
-			for _, held := range here {
-				stored += held.report.OnDisk()
+			storedBytes, largestCompaction := strayBytes[fileSystemOf(s.ID, d)], int64(0)
+			for _, held := range copiesHere {
+				storedBytes += held.report.OnDisk()
 				largestCompaction = max(largestCompaction, held.report.Stats().CompactedSize())
 			}
 			if d.Full || d.FreeB < shortBelow(d, largestCompaction) {
-				garbage := c.garbageOf(here, d, settings, threshold)
-				out = append(out, Shortage{Node: s.ID, Disk: d, Stored: stored, Garbage: garbage})
+				garbage := c.garbageOf(copiesHere, d, settings, threshold)
+				out = append(out, Shortage{Node: s.ID, Disk: d, Stored: storedBytes, Garbage: garbage})
 			}
 		}
 	}
@@ -99,27 +99,28 @@ func (c *candidates) bytesOfStrays(strays []Stray) map[string]int64 {
 	return bytes
 }
 
-// copiesOnTightDisks lists the copies on each file system that may be short of space.
+// copiesOnTightDisks lists the copies on each file system that may be short of space, by the key of fileSystemOf. It
+// leaves out the file systems with so much free that no compaction could make them short.
 func (c *candidates) copiesOnTightDisks(v View) map[string][]storedCopy {
-	copies, names := map[string][]storedCopy{}, map[Location]string{}
+	copies, fileSystemAt := map[string][]storedCopy{}, map[Location]string{}
 	for _, s := range c.all {
 		for _, d := range s.Disks {
 			isWritable := d.AllB > 0 && d.Fenced == "" // and its size is known
 			mayBeShort := isWritable && d.FreeB < shortFactor*maxCompaction
 			if d.Full || mayBeShort {
-				name := fileSystemOf(s.ID, d)
-				copies[name] = nil // it is listed even if it has no copies
-				names[Location{Node: s.ID, Dir: d.Dir}] = name
+				fileSystem := fileSystemOf(s.ID, d)
+				copies[fileSystem] = nil // it is listed even if it has no copies
+				fileSystemAt[Location{Node: s.ID, Dir: d.Dir}] = fileSystem
 			}
 		}
 	}
-	if len(names) == 0 {
+	if len(fileSystemAt) == 0 {
 		return nil
 	}
 	for i := range v.Volumes {
 		for _, held := range v.Volumes[i].Copies {
-			if name, ok := names[Location{Node: held.Node, Dir: held.Report.Dir}]; ok {
-				copies[name] = append(copies[name], storedCopy{&v.Volumes[i], held.Report})
+			if fileSystem, ok := fileSystemAt[Location{Node: held.Node, Dir: held.Report.Dir}]; ok {
+				copies[fileSystem] = append(copies[fileSystem], storedCopy{&v.Volumes[i], held.Report})
 			}
 		}
 	}
@@ -134,15 +135,15 @@ func (c *candidates) garbageOf(
 ) (out []Garbage) {
 	minBytes, listed := volume.MinGarbage(d.VolumeLimit(settings.VolumeLimit)), map[volume.ID]bool{}
 	for _, stored := range copies {
-		vol, bytes := stored.vol, stored.report.Stats().Garbage()
-		worthFrom := threshold / shortThresholdDivisor * float64(stored.report.Size)
-		isWorth := d.Full || float64(bytes) >= worthFrom
+		vol, garbageBytes := stored.vol, stored.report.Stats().Garbage()
+		thresholdBytes := threshold / shortThresholdDivisor * float64(stored.report.Size)
+		isWorth := d.Full || float64(garbageBytes) >= thresholdBytes
 		if vol.Entry.Coding != nil {
 			isWorth = vol.isWorthARewriteForSpace(threshold)
 		}
-		if isWorth && bytes >= minBytes && !listed[vol.Entry.Volume] {
+		if isWorth && garbageBytes >= minBytes && !listed[vol.Entry.Volume] {
 			listed[vol.Entry.Volume] = true
-			out = append(out, Garbage{Volume: vol, Bytes: bytes, Obstacle: c.obstacleToCompaction(vol)})
+			out = append(out, Garbage{Volume: vol, Bytes: garbageBytes, Obstacle: c.obstacleToCompaction(vol)})
 		}
 	}
 	slices.SortFunc(out, func(a, b Garbage) int {
@@ -187,13 +188,13 @@ func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
 	case primary.Compacting: // it is being compacted already
 		return Obstacle{}
 	}
-	lacking := c.disksWithoutRoom(vol, primary.Stats().CompactedSize())
-	needRoom := len(e.InSync)
+	fullDisks := c.disksWithoutRoom(vol, primary.Stats().CompactedSize())
+	writingCopies := len(e.InSync)
 	if e.Coding != nil { // only the copies that are to become whole write new files
-		needRoom = e.Wholes()
+		writingCopies = e.Wholes()
 	}
-	if haveRoom := len(e.InSync) - len(lacking); haveRoom < needRoom {
-		return lacking[0]
+	if copiesWithRoom := len(e.InSync) - len(fullDisks); copiesWithRoom < writingCopies {
+		return fullDisks[0]
 	}
 	if primary.Compaction != "" { // none is running, so this says why the last one was abandoned
 		return Obstacle{Why: "the last attempt was " + primary.Compaction}

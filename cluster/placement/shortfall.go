@@ -67,30 +67,30 @@ func (l loss) copiesToReplace(vol *Volume) (lost []volume.Holder) {
 	return lost
 }
 
-// shortfall places the copies that l takes on other nodes, on paper. It returns the bytes for which the nodes lack
-// room, and the bytes that no node could take, however empty.
+// shortfall rebuilds the copies that the loss l takes, on paper: each goes to the roomiest node that could hold it. It
+// returns the bytes for which that node lacks room, and the bytes that no node could take, however empty.
 func shortfall(v View, l loss) (withoutRoom, withoutNode int64) {
 	p := newPlanner(v, Settings{})
 	for vol := range v.eachVolume {
-		e, lost := vol.Entry, l.copiesToReplace(vol)
-		if len(lost) == 0 {
+		e, lostCopies := vol.Entry, l.copiesToReplace(vol)
+		if len(lostCopies) == 0 {
 			continue
 		}
-		holders := slices.DeleteFunc(volume.NodesOf(slices.Concat(e.InSync, e.Joining)), l.hits)
+		holderNodes := slices.DeleteFunc(volume.NodesOf(slices.Concat(e.InSync, e.Joining)), l.hits)
 		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, e), minimalUploads) }
-		for _, h := range lost {
-			if hasEnoughCopies := e.Coding == nil && len(holders) >= e.Copies(); hasEnoughCopies {
+		for _, h := range lostCopies {
+			if hasEnoughCopies := e.Coding == nil && len(holderNodes) >= e.Copies(); hasEnoughCopies {
 				break
 			}
-			heirs, size := p.heirsOf(vol, holders, l), vol.expectedBytes(h)
+			heirs, size := p.heirsOf(vol, holderNodes, l), vol.expectedBytes(h)
 			if len(heirs) == 0 {
 				withoutNode += size
 				continue
 			}
 			roomiest := slices.MaxFunc(heirs, func(a, b *candidate) int { return cmp.Compare(room(a), room(b)) })
-			holders = append(holders, roomiest.ID)
+			holderNodes = append(holderNodes, roomiest.ID)
 			if size <= room(roomiest) {
-				roomiest.incoming += size
+				roomiest.incoming += size // so that later copies find less room there
 			} else {
 				withoutRoom += size
 			}
@@ -105,7 +105,8 @@ func (vol *Volume) lacksHolders() bool {
 	return e.Coding == nil && e.State != volume.StateExpired && len(e.InSync)+len(e.Joining) < e.Copies()
 }
 
-// heirsOf lists the nodes that could take a lost copy of vol beside its other holders, if they had room.
+// heirsOf lists the nodes that could take a lost copy of vol, if they had room. others are the nodes that still hold
+// vol. One of these can take only shards, and only if they are enough nodes for the shards to survive further losses.
 func (p *planner) heirsOf(vol *Volume, others []volume.NodeID, l loss) (heirs []*candidate) {
 	e := vol.Entry
 	holdersMayTakeMore := e.Coding != nil && len(others) >= vol.NodesNeeded()

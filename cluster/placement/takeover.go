@@ -51,20 +51,21 @@ type TakenVolume struct {
 func PlanTakeover(v View, lost Lost) (t Takeover) {
 	p := newPlanner(v, Settings{})
 	p.unreported, p.awaited = nil, nil // newestCopy must not wait for nodes; the loop below does that
-	p.waived, p.strays = slices.Concat(v.Waived, lost.Nodes), map[volume.ID][]Stray{}
+	p.waived = slices.Concat(v.Waived, lost.Nodes)
+	p.strays = map[volume.ID][]Stray{} // filled below, with only the unknown copies on nodes that are alive
 	for _, s := range p.all {
 		if why := p.whyTakeoverWaits(s); why != "" {
 			t.Waits = append(t.Waits, why)
 		}
 	}
-	ids := map[volume.ID]bool{}
+	unknownVolumes := map[volume.ID]bool{}
 	for _, s := range UnknownCopies(v) {
-		ids[s.Report.Volume] = true
+		unknownVolumes[s.Report.Volume] = true
 		if p.isNodeAlive(s.Node) {
 			p.strays[s.Report.Volume] = append(p.strays[s.Report.Volume], s)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(ids)) {
+	for _, id := range slices.Sorted(maps.Keys(unknownVolumes)) {
 		switch taken, obstacle := p.planVolumeTakeover(id, lost.Hosts); {
 		case obstacle.waitsFor != "":
 			t.Waits = append(t.Waits, fmt.Sprintf("volume %d: %s", id, obstacle.waitsFor))
@@ -116,26 +117,26 @@ func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume
 		return t, takeoverObstacle{leftBecause: why}
 	}
 	newest, copies := best.report, append([]reportedCopy{best}, others...)
-	nodes := map[volume.NodeID]bool{}
+	nodesWithCopy := map[volume.NodeID]bool{}
 	for _, c := range copies {
-		nodes[c.holder.Node] = true
+		nodesWithCopy[c.holder.Node] = true
 		t.MaxKey = max(t.MaxKey, c.report.MaxKey)
 	}
 	fillFromReport(unsure, newest)
 	step, _ := p.reconcileUnsure(vol) // it has a change, since newestCopy has found a copy
 	t.Entry, t.Report = step.Change.Next, newest
 	t.Entry.Epoch, t.Entry.Unsure = step.Change.Sure, false // Sure is the newest epoch of any copy
-	missing, found := missingCopies(newest.Spec.Placement, len(nodes))
-	if t.Entry.Coding != nil {
+	missing, whatWasFound := missingCopies(newest.Spec.Placement, len(nodesWithCopy))
+	if t.Entry.Coding != nil { // then the holders of shards count, not the copies
 		matching := sameEncoding(copies)
-		missing, found = missingHolders(matching)
+		missing, whatWasFound = missingHolders(matching)
 		if lostHosts > 0 && !newest.Shards.Enough(shardsOf(matching)) {
-			return t, takeoverObstacle{leftBecause: fmt.Sprintf("%s, and reading needs %d", found, newest.Shards.Data)}
+			return t, takeoverObstacle{leftBecause: fmt.Sprintf("%s, and reading needs %d", whatWasFound, newest.Shards.Data)}
 		}
 	}
 	t.Short = missing > 0
 	if missing > lostHosts {
-		return t, takeoverObstacle{waitsFor: found}
+		return t, takeoverObstacle{waitsFor: whatWasFound}
 	}
 	return t, takeoverObstacle{}
 }

@@ -69,17 +69,17 @@ func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 		const reason = "recovered: it was new, and no node has a copy of it"
 		return Step{Volume: vol.Entry.Volume, Forget: true, Reason: reason}, true
 	}
-	newest := best.report.Epoch // of any copy; the catalog gives the volume an epoch far above it
+	newestEpoch := best.report.Epoch // of any copy; the catalog gives the volume an epoch far above it
 	reason := fmt.Sprintf("recovered: the copy on node %s is the longest in epoch %d, the newest epoch of any copy",
-		best.holder.Node, newest)
-	if len(others) > 0 && others[0].report.Epoch > newest {
+		best.holder.Node, newestEpoch)
+	if len(others) > 0 && others[0].report.Epoch > newestEpoch {
 		// others is sorted newest first, so best is of an earlier epoch
-		newest = others[0].report.Epoch
+		newestEpoch = others[0].report.Epoch
 		reason = fmt.Sprintf("recovered: the copy on node %s is used although others have the newer epoch %d, "+
-			"because those have no additional writes, or have missed a compaction", best.holder.Node, newest)
+			"because those have no additional writes, or have missed a compaction", best.holder.Node, newestEpoch)
 	}
 	change := &catalog.Change{Version: vol.Entry.Version, Next: recoveredEntry(vol.Entry, best, others)}
-	change.Sure = max(newest, 1) // 0 would mean an ordinary change
+	change.Sure = max(newestEpoch, 1) // 0 would mean an ordinary change
 	return Step{Volume: vol.Entry.Volume, Change: change, Reason: reason}, true
 }
 
@@ -89,7 +89,7 @@ func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 func recoveredEntry(old *volume.Entry, best reportedCopy, others []reportedCopy) volume.Entry {
 	next := *old
 	next.Primary, next.InSync, next.Joining = best.holder.Node, []volume.Holder{best.holder}, nil
-	next.Generation = max(best.report.Generation, old.Generation) // see awaitsSwitch
+	next.Generation = max(best.report.Generation, old.Generation) // best may have yet to switch, see awaitsSwitch
 	for _, c := range others {
 		if c.report.Generation > next.Generation {
 			// only after a restore: c is compacted further than the primary, so it cannot follow
@@ -118,9 +118,9 @@ type reportedCopy struct {
 	report *volume.CopyReport
 }
 
-// copiesNewestFirst lists the reported copies of ours of vol, whether its entry names them or not, the newest first.
-// Unhealthy copies on nodes that were declared lost are given up, and left out. If all are, it returns the newest one
-// that its node can revive, as a last resort.
+// copiesNewestFirst lists the reported copies of vol that are not foreign, whether its entry names them or not, the
+// newest first. Unhealthy copies on nodes that were declared lost are given up, and left out. If that leaves none, it
+// returns the newest one that its node can revive, as a last resort.
 func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 	all := slices.DeleteFunc(p.reportedCopies(vol), func(c reportedCopy) bool { return c.report.IsForeign() })
 	slices.SortFunc(all, newerCopyFirst)
@@ -225,8 +225,9 @@ func (p *planner) whyReportsAreAwaited() string {
 	return ""
 }
 
-// indexOfBestCopy returns the index of the copy that an unsure volume should continue with, or -1 if all have missed a
-// compaction. That is the newest copy that has missed none, unless another outranks it.
+// indexOfBestCopy returns the index of the copy that an unsure volume should continue with. That is the newest copy
+// that has missed no compaction, or else the newest that is about to switch to the compacted files; -1 if there is
+// neither. But a longer copy that the entry names may win against it, see outranks.
 func (vol *Volume) indexOfBestCopy(newestFirst []reportedCopy) int {
 	// A copy of an older generation cannot lead, even if a lost decision, such as a restore, has made it the newest.
 	hasPresentFiles := func(c reportedCopy) bool { return c.report.Generation >= vol.Entry.Generation }
@@ -290,10 +291,11 @@ func (vol *Volume) awaitsSwitch(c reportedCopy) bool {
 
 // outranks reports whether a volume should continue with the copy older, although the copy newer has entered a later
 // epoch. That can be right, because a host that was restored from a snapshot enters epochs with a log that lacks
-// acknowledged writes (rule R25).
+// acknowledged writes (rule R25). older must be longer. And either both last records are of one epoch, or that of older
+// is of a later epoch and older has committed more bytes than newer has.
 func outranks(older, newer *volume.CopyReport) bool {
 	isLonger := older.Generation == newer.Generation && older.Size > newer.Size
-	isOverruled := older.Epoch.Overruled(newer.Epoch) // by an operator
+	isOverruled := older.Epoch.Overruled(newer.Epoch) // an operator has since chosen which copy continues
 	if !isLonger || isOverruled {
 		return false
 	}
@@ -303,10 +305,10 @@ func outranks(older, newer *volume.CopyReport) bool {
 			return false
 		}
 	}
-	switch olderWrote, newerWrote := epochOfLastRecord(older), epochOfLastRecord(newer); {
-	case olderWrote == newerWrote: // older continues the log of newer
+	switch olderWroteIn, newerWroteIn := epochOfLastRecord(older), epochOfLastRecord(newer); {
+	case olderWroteIn == newerWroteIn: // older continues the log of newer
 		return true
-	case olderWrote > newerWrote:
+	case olderWroteIn > newerWroteIn:
 		return older.Committed > newer.Size
 	}
 	return false

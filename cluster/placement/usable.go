@@ -91,27 +91,28 @@ type Usable struct {
 // have freed what they can. Each disk keeps its minimum free, and the room to compact a full volume.
 func (pr Prospect) Usable(disks map[volume.NodeID][]SharedDisk, spec volume.Spec) (u Usable) {
 	copies := spec.Placement.Copies()
-	fullVolume := pr.fullVolume(disks, copies)
+	fullVolumeBytes := pr.fullVolume(disks, copies)
 	var rooms, roomsAfterShedding []int64
-	canShed := true // that takes file systems with holes
+	canShed := true // shedding needs file systems that support holes
 	for node, dirs := range disks {
-		room, afterShedding := pr.roomOfNode(node, dirs, fullVolume)
+		room, afterShedding := pr.roomOfNode(node, dirs, fullVolumeBytes)
 		rooms, roomsAfterShedding = append(rooms, room), append(roomsAfterShedding, afterShedding)
 		if slices.ContainsFunc(dirs, func(d SharedDisk) bool { return d.NoHoles }) {
 			canShed = false
 		}
 	}
 	const usualWidth = 6 // the nodes for 4+2 shards
-	width := max(min(len(rooms), usualWidth), 1)
+	evenNodes := max(min(len(rooms), usualWidth), 1)
 	u.Bytes = evenShare(rooms, copies)
-	u.Even = int64(width) * evenShare(rooms, width)
+	u.Even = int64(evenNodes) * evenShare(rooms, evenNodes)
 	if goesIntoShards := pr.code.appliesTo(spec.Collection) && savesByShards(spec) && canShed; !goesIntoShards {
 		return u
 	}
-	inShards, widest := pr.code.fillWithShards(roomsAfterShedding, spec.Placement, fullVolume)
-	if widest.data > 0 {
-		inCopies := evenShare(roomsAfterShedding, copies) // in the room that the shards have left
-		u.Bytes = max(u.Bytes, inShards+inCopies-pr.toBeCoded)
+	bytesInShards, widest := pr.code.fillWithShards(roomsAfterShedding, spec.Placement, fullVolumeBytes)
+	if hasScheme := widest.data > 0; hasScheme {
+		bytesInCopies := evenShare(roomsAfterShedding, copies) // in the room that the shards have left
+		// The rooms count the whole copies as shed, so the files in these need a part of the room again.
+		u.Bytes = max(u.Bytes, bytesInShards+bytesInCopies-pr.toBeCoded)
 		u.Data, u.Parity = widest.data, widest.parity
 	}
 	return u
@@ -119,10 +120,12 @@ func (pr Prospect) Usable(disks map[volume.NodeID][]SharedDisk, spec volume.Spec
 
 // roomOfNode returns the room in the directories of a node once compactions have freed what they can. afterShedding
 // adds the whole copies that shards will replace, and leaves out the bytes that are on their way.
-func (pr Prospect) roomOfNode(node volume.NodeID, dirs []SharedDisk, fullVolume int64) (room, afterShedding int64) {
+func (pr Prospect) roomOfNode(
+	node volume.NodeID, dirs []SharedDisk, fullVolumeBytes int64,
+) (room, afterShedding int64) {
 	for _, d := range dirs {
 		at := Location{Node: node, Dir: d.Dir}
-		forCompaction := max(int64(d.KeptB), min(fullVolume, int64(d.AllB/4)))
+		forCompaction := max(int64(d.KeptB), min(fullVolumeBytes, int64(d.AllB/4)))
 		onFileSystem := int64(d.FreeB) - int64(d.MinFreeB) - forCompaction
 		spare := pr.Freeable[at] + onFileSystem/d.Sharers
 		room += max(spare, 0)
@@ -149,28 +152,31 @@ func (pr Prospect) fullVolume(disks map[volume.NodeID][]SharedDisk, copies int) 
 }
 
 // fillWithShards fills the rooms of nodes with the shards of full volumes, on paper, and leaves in rooms what remains.
-// As placeShards does, it takes the widest scheme first, on as many nodes as have room. It returns the bytes of those
-// volumes, and the first scheme that it has used.
+// Like chooseShardLayout, it takes the widest scheme first. It returns the bytes of the files in those volumes, and the
+// widest scheme that saves space and has enough nodes, even if nothing fits. That is zero if there is no such scheme.
 func (c CodeSettings) fillWithShards(
-	rooms []int64, p volume.Placement, fullVolume int64,
-) (bytes int64, widest shardLayout) {
+	rooms []int64, p volume.Placement, fullVolumeBytes int64,
+) (fileBytes int64, widest shardLayout) {
 	for _, scheme := range c.shardSchemes() {
-		shards, needed := scheme.data+scheme.parity, scheme.nodesNeeded(p)
-		hasEnoughNodes := needed <= min(shards, len(rooms))
-		isSmallerThanCopies := shards < scheme.data*p.Copies()
-		if !hasEnoughNodes || !isSmallerThanCopies {
+		shardCount, minNodes := scheme.data+scheme.parity, scheme.nodesNeeded(p)
+		canSurviveLosses := minNodes <= shardCount // otherwise no number of nodes will do
+		hasEnoughNodes := minNodes <= len(rooms)
+		isSmallerThanCopies := shardCount < scheme.data*p.Copies()
+		if !canSurviveLosses || !hasEnoughNodes || !isSmallerThanCopies {
 			continue
 		}
 		if widest.data == 0 {
 			widest = scheme
 		}
-		mostOnOneNode := divideUp(shards, needed)
+		// Volumes first spread as widely as they can, with one shard on a node. When too few nodes have room left for
+		// that, further volumes put two shards on a node, and so on, up to what a spread over minNodes would put there.
+		mostOnOneNode := divideUp(shardCount, minNodes)
 		for onOneNode := 1; onOneNode <= mostOnOneNode; onOneNode++ {
-			length := takeShards(rooms, shards, onOneNode)
-			bytes += scheme.withoutPadding(length*int64(scheme.data), fullVolume)
+			shardBytes := takeShards(rooms, shardCount, onOneNode)
+			fileBytes += scheme.withoutPadding(shardBytes*int64(scheme.data), fullVolumeBytes)
 		}
 	}
-	return bytes, widest
+	return fileBytes, widest
 }
 
 // withoutPadding returns how many of the bytes in data shards are files, if each volume has that size. Each data shard

@@ -61,7 +61,8 @@ func (c *candidates) specsWithSpace(v View) map[volume.Spec]bool {
 		return nil
 	}
 	out := map[volume.Spec]bool{}
-	for kind, d := range v.Resting.demands() { // the volumes at rest come as sums, and are skipped below
+	// The volumes at rest come as sums. An open one is at rest only with all its copies, on disks with such space.
+	for kind, d := range v.Resting.demands() {
 		out[kind.spec] = out[kind.spec] || len(d.open) > 0
 	}
 	for vol := range v.eachVolume {
