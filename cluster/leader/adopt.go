@@ -37,9 +37,10 @@ type adopter struct {
 }
 
 // startAdoptions begins to adopt the foreign volumes that are due (rules R15, R16), and reports whether it
-// began any. It remembers why the others are refused, and logs each reason once.
+// began any. It remembers why the others are refused, and logs each reason once. An adoption that exceeds
+// maxAdoptionsPerRound, or is in a backoff, is not refused: it waits for a later round.
 func (a *adopter) startAdoptions(view placement.View, now time.Time) (started bool) {
-	if len(view.Strays) == 0 && len(a.foreignSeenAt) == 0 {
+	if len(view.Strays) == 0 && len(a.foreignSeenAt) == 0 { // there is nothing to adopt, and nothing to forget
 		return false
 	}
 	a.trackForeign(view, now)
@@ -99,6 +100,7 @@ func (a *adopter) planShardAdoptions(view placement.View, now time.Time) []place
 	if a.opt.Log.Allows(formVersion) != nil {
 		return nil
 	}
+	// The planner calls this to learn for how long a volume has lacked shards. It also starts or stops that clock.
 	missingFor := func(id volume.ID, lacksShards bool) time.Duration {
 		if !lacksShards {
 			delete(a.shardsMissingSince, id)
@@ -156,6 +158,7 @@ func (a *adopter) beginShardAdoptions(ctx context.Context, cat *catalog.Catalog,
 			return err
 		}
 	}
+	// A volume for which no plan was made has caused no error above. Only the catalog shows that it was left out.
 	cat, _ = a.opt.Log.Catalog()
 	for _, id := range ids {
 		if _, begun := cat.Volume(id); !begun {

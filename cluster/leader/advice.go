@@ -104,11 +104,12 @@ func (a *adviser) adviseOnFailedDisk(
 		return withFirstStep(p, "if it is only unmounted, mount the disk again"+
 			cluster.Then+"if it has failed, "+howToRepairDisk)
 	}
-	drain := a.simulateDrain(node, d.Dir) // the advised drain helps only if its copies can go somewhere
+	// The advised drain helps only if all its copies can be moved. Otherwise drain.Volume is the first that cannot.
+	drain := a.simulateDrain(node, d.Dir)
 	if drain.Stuck == 0 {
 		return p
 	}
-	if _, blocked := a.blockingProblem(drain.Volume); blocked {
+	if _, lacksSource := a.blockingProblem(drain.Volume); lacksSource { // a new destination would not help
 		return withFirstStep(p, "remove the cause, which dmesg may show, and start weedd there if it has ended"+
 			cluster.Then+"if the disk still fails, "+howToRepairDisk+" (%s)", drain.Why)
 	}
@@ -333,8 +334,9 @@ func (a *adviser) adviseOnDownServer(p cluster.ViewProblem, n cluster.ViewNode) 
 	return a.adviseOnDownHost(p, n.ID, n.Name, n.URL)
 }
 
-// adviseOnDownHost adds to p how to bring back a node, which was last at address. Gossip cannot tell
-// a node that has stopped from one that runs but is cut off.
+// adviseOnDownHost adds to p how to bring back the node id, which is down and was last at address. Usually the advice
+// is to start weedd there. It differs if the node belongs to one of a host's disks, if the address does not lead to the
+// node, or if the host has the wrong cluster key.
 func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name, address string) cluster.ViewProblem {
 	if d, ok := a.view.FindDisk(id); ok {
 		return adviseOnDownDisk(p, id, d)
@@ -346,7 +348,9 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name
 		p = withFirstStep(p, "give that host the cluster key of the other nodes")
 		return withCommand(p, address, "systemctl restart weedd")
 	}
-	if isOfType(p, nodeDown, masterDown) { // the problems of its volumes do not repeat this step
+	// Gossip cannot tell a node that has stopped from one that is cut off, so the operator must check that. Only the
+	// node's own problem says so, not those of its volumes.
+	if isOfType(p, nodeDown, masterDown) {
 		p = withFirstStep(p, cluster.CheckNotRunning)
 	}
 	isOnThatHost := func(m cluster.ViewMaster) bool { return hostOf(m.Address) == hostOf(address) }

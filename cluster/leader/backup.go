@@ -42,13 +42,13 @@ func overdueBackupProblems(b cluster.ViewBackup) []cluster.ViewProblem {
 // is overdue.
 func backupProofProblems(b cluster.ViewBackup) (problems []cluster.ViewProblem) {
 	switch proof := b.Proof; {
-	case proof.Hurt > 0:
+	case proof.Hurt > 0: // some backups are still damaged
 		p := warnProblem(backupDamaged,
 			"%s in %s cannot be restored completely, because stored files are missing or damaged",
 			volume.Count(proof.Hurt, "backup"), proof.Place)
 		problems = append(problems, withFirstStep(p,
 			"%s; it repairs what the cluster still has, and says what to do about the rest", verifyAdvice))
-	case proof.Found > 0:
+	case proof.Found > 0: // damage was found, but no backup suffers from it now
 		p := warnProblem(backupDamaged, "the last backup has repaired %s in %s, so that storage may have more damage",
 			volume.Count(proof.Found, "missing or damaged part"), proof.Place)
 		problems = append(problems, withFirstStep(p,
@@ -73,10 +73,12 @@ func oldCommandProblems(v *cluster.View) []cluster.ViewProblem {
 	if !v.Backup.ByOldCommand || v.Oldest.Protocol <= firstWithBackups {
 		return nil
 	}
-	needed := cluster.FirstRelease(min(v.Oldest.Protocol, lastUnnamed))
+	// The oldest release that understands what the cluster may use. The command in question can be no newer than
+	// lastUnnamed, so no newer release is named.
+	neededRelease := cluster.FirstRelease(min(v.Oldest.Protocol, lastUnnamed))
 	p := warnProblem(backupByOldCommand,
 		"a release before 0.7.0 has made the last backup, of %s; if that release is older than %s, "+
-			"its restore may leave out objects or rights without a word", v.Backup.Began(), needed.Number)
+			"its restore may leave out objects or rights without a word", v.Backup.Began(), neededRelease.Number)
 	return []cluster.ViewProblem{withFirstStep(p,
 		"upgrade weedd on the host that makes the backups, and make a new one; restore only with the masters' release")}
 }

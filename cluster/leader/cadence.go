@@ -74,7 +74,7 @@ func (p *cadence) noteNodes(nodes []placement.Node, volumes int, now time.Time) 
 	p.nodesDown = down
 }
 
-// hasDelayedSurvey reports whether noteNodes has delayed the next survey already.
+// hasDelayedSurvey reports whether noteNodes has already held the next survey back beyond the time at which it is due.
 func (p *cadence) hasDelayedSurvey(volumes int) bool { return p.heldUntil.After(p.nextSurvey(volumes)) }
 
 // beginRound notes that a round begins, and reports whether it is a survey: a round that looks at all volumes. A

@@ -34,7 +34,8 @@ func isCacheable(v *cluster.View, q cluster.ViewQuery) bool {
 	return len(v.Foreign) == 0 && len(v.Disks.Faulty()) == 0
 }
 
-// withSameNodes returns the last census; nil if a node has changed in a way that a census depends on.
+// withSameNodes returns the last census, the totals over all volumes. It returns nil if there is none, or if it is
+// outdated because other nodes are alive now, or the nodes lie on other hosts.
 func (c *censusCache) withSameNodes(observed placement.View, v *cluster.View) *cachedCensus {
 	last := c.last.Load()
 	if last == nil || !maps.Equal(last.alive, aliveNodes(v.Nodes)) {
@@ -97,7 +98,8 @@ func (c *censusCache) totals(observed placement.View, v *cluster.View) *census {
 // updated derives the census of observed from the last one, by counting only the volumes that have changed. It returns
 // nil if that is not possible, so that all volumes must be counted anew.
 func (last *cachedCensus) updated(observed placement.View, v *cluster.View) *census {
-	if v.Disks != nil { // bearable and widest are extremes over all volumes, which cannot be adjusted
+	// With a host's disks the census also has extremes over all volumes. Unlike sums, those cannot be adjusted.
+	if v.Disks != nil {
 		return nil
 	}
 	before, after, ok := last.changedVolumes(observed)
@@ -106,13 +108,14 @@ func (last *cachedCensus) updated(observed placement.View, v *cluster.View) *cen
 	}
 	// The totals lose what the changed volumes were, and gain what they are now.
 	lost, gained := countVolumes(before, v, cluster.ViewQuery{}), countVolumes(after, v, cluster.ViewQuery{})
-	if !lost.isQuiet() || !gained.isQuiet() { // the lists of volumes with something to report are not adjusted
+	// A census also lists the volumes that have something to report, and only a full count renews those lists.
+	if hasSomethingToReport := !lost.isQuiet() || !gained.isQuiet(); hasSomethingToReport {
 		return nil
 	}
 	next := *last.census
 	next.singleHost.together += gained.singleHost.together - lost.singleHost.together
 	next.page.Summary = summary.Replace(last.page.Summary, lost.page.Summary, gained.page.Summary)
-	if next.page.Summary == nil {
+	if next.page.Summary == nil { // the changed volumes lie in other directories now
 		return nil
 	}
 	return &next
@@ -148,7 +151,7 @@ func (s *census) withPage(observed placement.View, v *cluster.View, q cluster.Vi
 	candidates := placement.View{Volumes: s.pageCandidates(observed.Volumes, q)}
 	page := countVolumes(candidates, v, q).page
 	totals := *s.page.Summary
-	totals.Next = page.Summary.Next
+	totals.Next = page.Summary.Next // the sums stay those of all volumes; only the link to the next page is new
 	out := *s
 	out.page.Volumes, out.page.Summary = page.Volumes, &totals
 	return &out

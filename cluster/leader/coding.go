@@ -65,8 +65,9 @@ func (t *term) automaticCoding(now time.Time) placement.CodeSettings {
 // shards free. Later rounds finish the conversions.
 func (t *term) startConversions(view placement.View, now time.Time) {
 	c := &t.conversions
-	if isAwaited := t.roomMaker.current().Codes; now.Before(c.nextCheckAt) && !isAwaited {
-		if t.cadence.wasRequested { // the request may have been for this check, so it is passed on to the next survey
+	if uploadsAwaitShards := t.roomMaker.current().Codes; now.Before(c.nextCheckAt) && !uploadsAwaitShards {
+		// Whoever requested this survey may be waiting for the check that is skipped here, so another one is requested.
+		if t.cadence.wasRequested {
 			t.cadence.requestSurvey()
 		}
 		return
@@ -124,8 +125,8 @@ func (c *conversionState) noteAttempt(next volume.Entry, now time.Time) {
 	c.backoffs[next.Volume] = c.backoffs[next.Volume].next(now, minEncodeBackoff, maxEncodeBackoff, "")
 }
 
-// noteOutcomes looks for steps that end an encoding. A success clears the volume's backoff. A reversal
-// restarts the backoff, and records the reason for the status.
+// noteOutcomes records how the attempts to put volumes into shards have ended, as far as the steps show that. A success
+// clears the volume's backoff. A return to copies restarts the backoff, and keeps the step's reason for the status.
 func (c *conversionState) noteOutcomes(steps []placement.Step, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -170,7 +171,7 @@ func countForms(view placement.View) cluster.ViewCoding {
 		switch {
 		case e.Coding == nil:
 			summary.Plain.Add(shown)
-			if e.Form == volume.FormShards {
+			if e.Form == volume.FormShards { // an operator wants it in shards
 				summary.Waiting++
 			}
 		case e.Coding.Stage == volume.CodingBegun: // on its way into shards
@@ -229,9 +230,9 @@ func (c *conversionState) status() (v cluster.ViewCoding, problems []cluster.Vie
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v = c.summary
-	for id, a := range c.backoffs {
-		if a.why != "" {
-			p := warnProblem(codingFailed, "volume %d is kept as copies: %s", id, a.why)
+	for id, attempt := range c.backoffs {
+		if hasFailed := attempt.why != ""; hasFailed {
+			p := warnProblem(codingFailed, "volume %d is kept as copies: %s", id, attempt.why)
 			p = withFirstStep(p, "if this does not pass by itself, remove that cause")
 			problems = append(problems, withCommand(p, "", "weedd code", id.String()))
 		}

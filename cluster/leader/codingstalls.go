@@ -37,17 +37,20 @@ type trackedConversion struct {
 	lastError    string          // the last that was seen since then
 }
 
-// update replaces the tracked conversions by those found, and notes which of them have made progress.
+// update replaces the tracked conversions by those found, and notes which of them have made progress. One that
+// has no error also counts as progressing if a conversion on one of its nodes has advanced. A node works on one volume
+// at a time, so it may only be waiting for its turn.
 func (cs *conversionMonitor) update(now time.Time, found []placement.Conversion) {
-	was := map[volume.ID]*trackedConversion{}
+	previous := map[volume.ID]*trackedConversion{}
 	for _, c := range cs.list {
-		was[c.Volume] = c
+		previous[c.Volume] = c
 	}
 	cs.list = nil
 	busy := map[volume.NodeID]bool{} // the nodes on which some conversion has advanced
 	for _, latest := range found {
-		c := was[latest.Volume]
-		if c == nil || c.Requested != latest.Requested { // the time for which it was only requested does not count
+		c := previous[latest.Volume]
+		// Requested means that it cannot begin yet. Waiting to begin and running are timed separately.
+		if c == nil || c.Requested != latest.Requested {
 			c = &trackedConversion{seenMarks: map[string]bool{}, progressedAt: now}
 		}
 		if advanced := c.update(latest, now); advanced {
@@ -95,7 +98,7 @@ func (cs *conversionMonitor) problems(now time.Time) (out []cluster.ViewProblem)
 		case c.lastError != "" && stalledFor >= stallAfterError:
 			p := errorProblem(codingStalled, "volume %d: %s makes no progress: %s", c.Volume, c.What, c.lastError)
 			out = append(out, withFirstStep(p, advice))
-		case stalledFor < conversionStallAfter:
+		case stalledFor < conversionStallAfter: // it is too early to report
 		case c.Requested: // it has not begun
 			p := warnProblem(codingWaiting, "volume %d: %s has not begun: %s", c.Volume, c.What, c.Waits)
 			out = append(out, withFirstStep(p, advice))

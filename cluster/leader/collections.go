@@ -30,7 +30,7 @@ func (n *collectionLimiter) admit(cat *catalog.Catalog, name string, limit int, 
 	}
 	existing := map[string]struct{}{}
 	for _, e := range cat.Volumes() {
-		if e.Spec.Collection == name {
+		if e.Spec.Collection == name { // it is not new
 			return nil
 		}
 		existing[e.Spec.Collection] = struct{}{}
@@ -40,11 +40,11 @@ func (n *collectionLimiter) admit(cat *catalog.Catalog, name string, limit int, 
 		return fmt.Errorf("%w: there are %d collections, and master.collections allows no more",
 			volume.ErrNoSpace, len(existing))
 	}
-	rate := max(limit/newCollectionsDivisor, 1)
-	n.refill(rate, now)
+	perMinute := max(limit/newCollectionsDivisor, 1)
+	n.refill(perMinute, now)
 	if n.tokens == 0 {
 		return fmt.Errorf("%w: more than %d new collections in a minute; the limit is a tenth of master.collections",
-			volume.ErrBusy, rate)
+			volume.ErrBusy, perMinute)
 	}
 	n.tokens--
 	return nil
@@ -76,7 +76,7 @@ func volumesOf(cat *catalog.Catalog, collection string) (ids []volume.ID) {
 // uses or may need. No volume is created meanwhile, and an upload that asked for one before gets none
 // afterwards.
 func (t *term) deleteVolumesOf(ctx context.Context, name string) (ids []volume.ID, err error) {
-	select {
+	select { // takes growLock, unless ctx ends first
 	case t.growLock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, fmt.Errorf("delete collection %q: %w: %w", name, volume.ErrUnavailable, ctx.Err())

@@ -230,15 +230,16 @@ func (c *compactions) busyNodes() (nodes []volume.NodeID) {
 
 // orderCompactions checks the compactions under way, and orders new ones as far as the load allows. Rewrites of
 // volumes in shards come first, then what an operator has asked for. Unless automatic compaction is off, volumes on
-// disks that are short of space follow, and then those with enough garbage. It returns the changes of primaries that
-// rewrites wait for.
+// disks that are short of space follow, and then those with enough garbage. It also notes whether uploads can expect
+// room, and whether compactions must hurry. It returns the changes of primaries that rewrites wait for.
 func (t *term) orderCompactions(view placement.View, now time.Time) []placement.Step {
 	c, code := &t.compactions, t.automaticCoding(now)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// A node whose room for a compaction is taken by shards counts as busy from the start.
 	load := &compactionLoad{busy: t.roomMaker.lendingNodes()}
 	c.checkRunsLocked(view, now, load)
-	if c.manual != nil {
+	if c.manual != nil { // once one of the operator's volumes has not fitted, others that seem not to fit are skipped
 		c.manual.lacksRoom = c.errDidNotFitLocked(view, c.manual.tried) != nil
 	}
 	primaryChanges, untriedRewrites := t.orderRewritesLocked(view, code, now, load)
@@ -295,11 +296,13 @@ func (c *compactions) orderForGarbageLocked(
 	view placement.View, rule placement.GarbageRule, now time.Time, load *compactionLoad,
 ) {
 	thresholdOnFullDisk := rule.Threshold / 3
+	// The candidates are listed by that lower threshold, so being on a full disk is reason enough for each of them.
 	for _, vol := range placement.Compactable(view, thresholdOnFullDisk) {
+		// A compaction would prevent the repair of damaged files from a node or directory that is down.
 		hasGarbage := rule.IsDue(&vol) && !placement.AwaitsGoodBytes(view, &vol)
 		isOnFullDisk := vol.Entry.State == volume.StateNoRoom
 		if hasGarbage || isOnFullDisk || vol.HasDeadDamage() {
-			// No copy on an older release can join until the damaged record is gone.
+			// No copy on an older release can join until the damaged record is gone. So only a failure delays this.
 			urgent := vol.HasDeadDamage() && !c.runs[vol.Entry.Volume].hasFailed()
 			c.tryOrder(vol, vol.Entry.InSync, now, urgent, load)
 		}
@@ -314,6 +317,7 @@ func (c *compactions) orderManualLocked(view placement.View, now time.Time, load
 		if m.tried[vol.Entry.Volume] || !m.request.Names(vol.Entry) {
 			continue
 		}
+		// One volume has already failed for lack of space. Trying another that lacks it would only take time.
 		if m.lacksRoom && placement.ObstacleToCompaction(view, &vol).Lacks > 0 {
 			continue
 		}
@@ -390,7 +394,7 @@ func (c *compactions) checkLocked(run *compaction, vol *placement.Volume, now ti
 		}
 	}
 	e := vol.Entry
-	hasSucceeded := e.Compacted > run.order.Epoch
+	hasSucceeded := e.Compacted > run.order.Epoch // the entry records a compaction that is later than the order
 	// The last report of a primary that is gone says "compacting" for ever, so a report counts only in the same epoch.
 	sameEpoch := e.Epoch == run.order.Epoch
 	mayYetBegin := !run.begun && now.Sub(run.orderedAt) < orderTimeout
@@ -401,8 +405,8 @@ func (c *compactions) checkLocked(run *compaction, vol *placement.Volume, now ti
 		return run.isObsolete(now)
 	case sameEpoch && report.Compacting:
 		run.begun = true
-	case sameEpoch && mayYetBegin:
-	default:
+	case sameEpoch && mayYetBegin: // the primary still has time
+	default: // it was ignored, has failed, or was interrupted
 		c.noteUnfinishedLocked(run, e, &report, now)
 	}
 	return false
@@ -430,10 +434,10 @@ func (c *compactions) noteSuccessLocked(run *compaction, e *volume.Entry, now ti
 
 // noteUnfinishedLocked ends a compaction that has not succeeded, and sets when it may be ordered again. It has
 // failed if the primary's report gives a reason, or the primary has ignored the order. Otherwise a change of
-// the volume has interrupted it.
+// the volume has interrupted it. Both start or extend a backoff, unless it was interrupted before it had begun.
 func (c *compactions) noteUnfinishedLocked(run *compaction, e *volume.Entry, report *volume.CopyReport, now time.Time) {
 	gaveReason := !report.Compacting && report.Compaction != ""
-	ignored := !run.begun && e.Version == run.version // no change of the entry excuses it
+	ignored := !run.begun && e.Version == run.version // it never began, although the entry has stayed the same
 	failed := gaveReason || ignored
 	run.orderedAt = time.Time{}
 	if wasInterruptedEarly := !failed && !run.begun; wasInterruptedEarly { // it may be ordered again at once
@@ -445,6 +449,7 @@ func (c *compactions) noteUnfinishedLocked(run *compaction, e *volume.Entry, rep
 	}
 	run.backoff = pace.NextPause(run.backoff, minCompactionBackoff, maxCompactionBackoff)
 	run.retryAt = now.Add(run.backoff)
+	// Interruptions are worth a warning only once they have driven the backoff to its limit.
 	if failed || run.backoff == maxCompactionBackoff {
 		why := cmp.Or(report.Compaction, "its primary did not begin, or was interrupted each time")
 		c.log.Warn("volume not compacted", "volume", e.Volume, "peer", run.primary, "again", run.backoff, "reason", why)

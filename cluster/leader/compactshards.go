@@ -45,8 +45,8 @@ func (t *term) orderRewritesLocked(
 			untried++
 		}
 		switch isWanted := isRequested || c.isRewriteDueLocked(r, now); {
-		case !isWanted || c.runs[id].isUnderWay():
-		case load.keepsRoomFrom(r):
+		case !isWanted || c.runs[id].isUnderWay(): // there is nothing to order
+		case load.mustWaitForRoom(r): // a later survey tries again
 		case r.PrimaryStep != nil: // the primary must be one of the copies that get the new files
 			steps = append(steps, *r.PrimaryStep)
 		default:
@@ -58,9 +58,9 @@ func (t *term) orderRewritesLocked(
 	return steps, untried
 }
 
-// keepsRoomFrom reports whether the rewrite r must wait for room that other work takes: for shards that are being made,
-// or for the compactions under way if it has to run alone.
-func (l *compactionLoad) keepsRoomFrom(r placement.Rewrite) bool {
+// mustWaitForRoom reports whether the rewrite r must wait for room that other work takes: for shards that are being
+// made, or for the compactions under way if it has to run alone.
+func (l *compactionLoad) mustWaitForRoom(r placement.Rewrite) bool {
 	return r.AwaitsShards || r.RunsAlone && l.running > 0
 }
 
@@ -92,7 +92,9 @@ func (c *compactions) noteDamageLocked(rewrites []placement.Rewrite, now time.Ti
 func (c *compactions) isRewriteDueLocked(r placement.Rewrite, now time.Time) bool {
 	id := r.Volume.Entry.Volume
 	isLongDamaged := r.Damaged && now.Sub(c.damagedSince[id]) >= rewriteDamagedAfter
-	makesSpace := r.NeedsSpace && !r.MayNotFit // one that may not fit would only delay those that do
+	// NeedsSpace means that the volume must leave its shards, and may lack the space to decode them first. A rewrite
+	// that may not fit either would only delay those that do.
+	makesSpace := r.NeedsSpace && !r.MayNotFit
 	hasReason := isLongDamaged || makesSpace || r.HasGarbage
 	return hasReason && !c.runs[id].rewriteInBackoff(r, now)
 }
@@ -130,20 +132,34 @@ func (m *manualCompaction) stillWants(r placement.Rewrite) bool {
 	return r.Damaged || r.Volume.GarbageShare() >= m.request.Share
 }
 
-// rewriteProblems reports volumes with damaged shards, and the files that such damage has cost. Lost blobs of S3
-// are left to the leader of S3's metadata, which knows whether they matter.
-func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster.ViewProblem) {
-	noThreshold, noRequest := placement.CodeSettings{}, math.Inf(1) // so that garbage is no reason for a rewrite
-	for _, r := range placement.PlanRewrites(view, t.opt.Placement, noThreshold, noRequest) {
+// rewriteProblems reports what shards that are damaged beyond repair have caused: the volumes that need a rewrite, and
+// the files that are lost. view has the volumes to examine. adv gives the advice, by the state of the whole cluster.
+func (t *term) rewriteProblems(view placement.View, adv *adviser) []cluster.ViewProblem {
+	return append(t.damagedShardsProblems(view, adv), adv.lostFilesProblems(view.Volumes)...)
+}
+
+// damagedShardsProblems reports each volume of view that must be rewritten because its shards cannot be repaired.
+func (t *term) damagedShardsProblems(view placement.View, adv *adviser) (out []cluster.ViewProblem) {
+	// Only damage matters here, so the planner gets no rule for garbage, and a share of it that no volume reaches.
+	noGarbageRule, unreachableShare := placement.CodeSettings{}, math.Inf(1)
+	for _, r := range placement.PlanRewrites(view, t.opt.Placement, noGarbageRule, unreachableShare) {
 		if r.Damaged {
 			out = append(out, adv.damagedShardsProblem(r, t.checkRewriteSupported()))
 		}
 	}
-	for _, vol := range view.Volumes {
+	return out
+}
+
+// lostFilesProblems reports each of the volumes that has lost files to damaged shards. It leaves out those that the
+// check of S3's objects covers, since only that knows whether a lost blob is still needed.
+func (a *adviser) lostFilesProblems(volumes []placement.Volume) (out []cluster.ViewProblem) {
+	for _, vol := range volumes {
 		report := primaryReport(vol)
 		hasLostFiles := report != nil && report.Lost > 0
-		if hasLostFiles && !adv.isLeftToMetadata(vol.Entry) {
-			out = append(out, withDownServers(adv.view, returnEndsLoss, adv.lostFilesProblem(report, vol.Entry))...)
+		if hasLostFiles && !a.isLeftToMetadata(vol.Entry) {
+			p := a.lostFilesProblem(report, vol.Entry)
+			// A server that is down may still have the files, so the advice begins with starting it.
+			out = append(out, withDownServers(a.view, returnEndsLoss, p)...)
 		}
 	}
 	return out
@@ -208,8 +224,9 @@ const (
 		"and leave those out of the command"
 )
 
-// adviseOnLostFiles says what to do about files of e of which no good bytes are left. Only S3 may
-// delete its blobs (rule N7).
+// adviseOnLostFiles adds to p what to do about the files ids of the volume e, of which no good bytes are left. Ordinary
+// files are to be uploaded again, or deleted with weedd rm. Blobs may be deleted only by S3 (rule N7), so for those the
+// advice is about their objects.
 func (a *adviser) adviseOnLostFiles(p cluster.ViewProblem, e *volume.Entry, ids []string) cluster.ViewProblem {
 	if a.isOfEarlierStore(e) {
 		p.Severity = cluster.SeverityInfo
@@ -224,7 +241,7 @@ func (a *adviser) adviseOnLostFiles(p cluster.ViewProblem, e *volume.Entry, ids 
 				"or up to two days for data that belongs to no object")
 		return withCommand(p, "", "weedd s3 check")
 	}
-	for _, n := range a.view.Nodes {
+	for _, n := range a.view.Nodes { // files of the volume that a node has set aside may still have the lost ones
 		for _, aside := range n.Aside {
 			if aside.Volume == e.Volume && aside.Moved {
 				p.What += fmt.Sprintf("; %s is set aside on volume server %s, and may have them", aside.Path, n.URL)
@@ -235,18 +252,18 @@ func (a *adviser) adviseOnLostFiles(p cluster.ViewProblem, e *volume.Entry, ids 
 	return withCommand(withFirstStep(p, reuploadAdvice), "", "weedd rm", ids...)
 }
 
-// lostFilesProblem reports the files that damaged shards have cost a volume. The report r names only the first of
-// them.
+// lostFilesProblem reports the files that damaged shards have cost a volume. The report r counts all of them, but may
+// name only the first few.
 func (a *adviser) lostFilesProblem(r *volume.CopyReport, e *volume.Entry) cluster.ViewProblem {
 	ids := strings.Fields(r.LostFiles)
 	p := errorProblem(filesLost, "volume %d: %d of its files were lost to damaged shards: %s",
 		r.Volume, r.Lost, strings.Join(ids, " "))
-	more := r.Lost - len(ids)
-	if more > 0 {
-		p.What += fmt.Sprintf(", and %d more that are named once these are deleted", more)
+	unnamedFiles := r.Lost - len(ids)
+	if unnamedFiles > 0 {
+		p.What += fmt.Sprintf(", and %d more that are named once these are deleted", unnamedFiles)
 	}
 	p = a.adviseOnLostFiles(p, e, ids)
-	if more > 0 {
+	if unnamedFiles > 0 {
 		p.First += "; repeat both with the files that are named next"
 	}
 	return p

@@ -26,7 +26,8 @@ func earlierMasterProblems(cat *catalog.Catalog, members []cluster.Node) (proble
 	return problems
 }
 
-// adviseOnEarlierMaster returns the problem of n, a master of an earlier cluster, if it has one yet.
+// adviseOnEarlierMaster returns the problem of n, a master of an earlier cluster. It returns none yet for a node that
+// is a volume server too, if the present cluster has had volumes and has not taken over the earlier one.
 //
 // While the present cluster has never had a volume, the operator should return to the earlier one. Its master still has
 // the settings and the metadata of S3, which weedd takeover does not bring back. Later the master can only join with

@@ -29,7 +29,7 @@ func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 	}
 	e, certain := t.lookupEntry(id)
 	var whyItMayExist []string
-	if !certain {
+	if !certain { // so it waits for missing reports, makes sure that it still leads, and looks again
 		whyItMayExist = append(t.awaitReports(ctx, id), t.copiesAwaitingTakeover(id)...)
 		// A process that was suspended may take itself for the leader while another one creates volumes.
 		if err := t.opt.ConfirmLeadership(ctx); err != nil {

@@ -25,7 +25,8 @@ type floatingMonitor struct {
 	wrongSince map[string]time.Time
 }
 
-// update notes since when each floating address has been wrong, and forgets those that are right.
+// update notes since when each floating address has been wrong, and forgets those that are right. An address is right
+// if the masters announce no other, and exactly one host holds it.
 func (m *floatingMonitor) update(members []cluster.Node, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -48,7 +49,7 @@ func (m *floatingMonitor) problems(addresses []cluster.ViewFloating, now time.Ti
 		wrongSince := cmp.Or(m.wrongSince[f.Address], now)
 		switch {
 		case now.Sub(wrongSince) < floatingMoveTime: // keepalived may still be moving it
-		case len(addresses) > 1: // they share one router of VRRP
+		case len(addresses) > 1: // all use one virtual router in VRRP, keepalived's protocol, so they conflict
 			p := warnProblem(floatingDiffers,
 				"the masters have different floating addresses, %s and %s: connections to both may break",
 				addresses[0].Address, addresses[1].Address)

@@ -44,15 +44,15 @@ func foreignProblems(all []placement.NotAdopted) (out []cluster.ViewProblem) {
 		byWhy[f.Why] = append(byWhy[f.Why], f)
 	}
 	for _, f := range all {
-		switch same := byWhy[f.Why]; {
+		switch sameReason := byWhy[f.Why]; {
 		case f.Refused: // notAdoptedProblems reports it
-		case same[0].Entry != f.Entry: // the line of the first one covers it
-		case len(same) == 1:
+		case sameReason[0].Entry != f.Entry: // f is not the first with this reason, and only the first gets a line
+		case len(sameReason) == 1:
 			out = append(out, infoProblem(notAdopted, "volume %d on %s is not adopted: %s",
 				f.Entry.Volume, describeHolders(f), f.Why))
 		default:
 			out = append(out, infoProblem(notAdopted, "%d volumes are not adopted (the first is %d on %s): %s",
-				len(same), f.Entry.Volume, describeHolders(f), f.Why))
+				len(sameReason), f.Entry.Volume, describeHolders(f), f.Why))
 		}
 	}
 	return out

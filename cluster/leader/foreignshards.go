@@ -31,7 +31,8 @@ func foreignShardProblems(
 }
 
 // foreignVolumeShardProblems reports what is wrong with the shards of one foreign volume: some are missing,
-// some are of another encoding than the first node's, or the nodes differ in which files are deleted.
+// some are of another encoding than the first node's, or the nodes differ in which files are deleted. nodes has a
+// report for each node with shards of the volume.
 func foreignVolumeShardProblems(
 	id volume.ID, nodes []placement.Stray, alive map[volume.NodeID]bool, settings placement.Settings,
 ) []cluster.ViewProblem {
@@ -41,7 +42,7 @@ func foreignVolumeShardProblems(
 	deletionsDiffer := false
 	for _, n := range nodes {
 		switch shards := n.Report.Shards; {
-		case !alive[n.Node]:
+		case !alive[n.Node]: // its shards count as missing
 		case shards.Fits(encoding):
 			available |= shards.Here
 			deletionsDiffer = deletionsDiffer || shards.Deleted != encoding.Deleted

@@ -14,15 +14,16 @@ import (
 
 // This file finds the data that only disks have which were replaced or removed. weedd disk rescue takes what it names.
 
-// adviseOnFormerDisks returns a problem for each replaced or removed disk that has copies which the store needs. While
-// such a disk may be needed, the advice in others to give up data is replaced. Afterwards the view's Disks.Former lists
-// only the needed copies.
+// adviseOnFormerDisks returns a problem for each replaced or removed disk that has copies which the store needs. It
+// also changes two things in place. In others, the remaining problems of the store, it replaces the advice to give up
+// data while such a disk may be needed. In the view's Disks.Former it keeps only the needed copies.
 func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []cluster.ViewProblem) {
 	v := a.view
 	if len(v.Disks.Former) == 0 {
 		return nil
 	}
 	v.Disks = new(*v.Disks) // other views may share it
+	// What the store lacks is not known until its nodes have reported.
 	if v.AwaitsReports() {
 		v.Disks.Former = nil
 		replaceGivingUp(others, "wait: it is not known yet whether a disk that was replaced or removed has this data")
@@ -32,13 +33,13 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 	v.Disks.Former = a.neededCopies(v.Disks.Former)
 	withholdOutdatedCopies(v.Disks, others)
 	for _, d := range v.Disks.Disks {
-		needed := countWhere(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path == d.Path })
-		if needed == 0 {
+		neededHere := countWhere(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path == d.Path })
+		if neededHere == 0 {
 			continue
 		}
 		p := errorProblem(diskNeeded,
 			"%s was replaced or removed, but has data of %s that no disk of the store has",
-			d.Path, volume.Count(needed, "volume"))
+			d.Path, volume.Count(neededHere, "volume"))
 		problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk rescue", d.Path))
 		replaceGivingUp(others, "first rescue the data on "+d.Path)
 	}
@@ -117,8 +118,9 @@ func adviseOnDuplicate(problems []cluster.ViewProblem, d cluster.HostDisk) {
 	}
 }
 
-// neededCopies returns those copies on former disks that their volumes need to be read again, marked as Unknown or
-// Outdated where that applies. Of several copies that would do, it takes one that is in sync, or else the newest.
+// neededCopies returns those copies on former (replaced or removed) disks that their volumes need to be read again. Of
+// several copies that would do, it takes one that is in sync, or else the newest. It marks a copy as Unknown if the
+// catalog has no record of its volume, and as Outdated if it may lack later writes.
 func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.FormerCopy) {
 	present := a.presentCopies()
 	take := func(c cluster.FormerCopy) {
@@ -131,15 +133,16 @@ func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.Fo
 			take(c)
 		}
 		vol := findVolume(a.observed, c.Volume)
-		if vol == nil || !canBeRescuedInto(c, vol.Entry) {
+		if vol == nil || !canBeRescuedInto(c, vol.Entry) { // an unknown volume ends here, like a deleted one
 			continue
 		}
-		isLed := a.isLed(vol)
-		c.Outdated = !isLed && !a.isInSync(reportOf(c))
+		isServedInSync := a.isServedInSync(vol)
+		c.Outdated = !isServedInSync && !a.isInSync(reportOf(c))
 		if c.Outdated && a.hasBetterSource(c, vol.Entry, needed) {
 			continue
 		}
-		if addsData(c, vol.Entry, isLed, a.rivalsOfFormer(c, vol.Entry, isLed, present[c.Volume])) {
+		rivals := a.rivalsOfFormer(c, vol.Entry, isServedInSync, present[c.Volume])
+		if addsData(c, vol.Entry, isServedInSync, rivals) {
 			take(c)
 		}
 	}
@@ -187,12 +190,12 @@ func (a *adviser) isUnknown(id volume.ID) bool {
 // addsToUnknownVolume reports whether c has something that the present copies lack, for a volume that the catalog does
 // not know. Such a volume is judged like an unsure one after a recovery: no copy is known to be in sync.
 func addsToUnknownVolume(c cluster.FormerCopy, present []*volume.CopyReport) bool {
-	const isLed = false
-	return addsData(c, &volume.Entry{Unsure: true}, isLed, present)
+	const isServedInSync = false
+	return addsData(c, &volume.Entry{Unsure: true}, isServedInSync, present)
 }
 
-// isLed reports whether vol has an available copy that is certainly in sync.
-func (a *adviser) isLed(vol *placement.Volume) bool {
+// isServedInSync reports whether vol has an available copy that is certainly in sync.
+func (a *adviser) isServedInSync(vol *placement.Volume) bool {
 	available, _ := a.alive.show(vol).Available()
 	return available > 0 && !vol.Entry.Unsure
 }
@@ -204,9 +207,9 @@ func hasWholeCopy(copies []cluster.FormerCopy, id volume.ID) bool {
 // rivalsOfFormer returns those of the present copies that could make the former copy c unnecessary. Usually all could.
 // But if c is the last whole copy in sync, the copies that may lack writes do not count, even if they are as long as c.
 func (a *adviser) rivalsOfFormer(
-	c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volume.CopyReport,
+	c cluster.FormerCopy, e *volume.Entry, isServedInSync bool, present []*volume.CopyReport,
 ) []*volume.CopyReport {
-	isLastInSync := !isLed && !c.Outdated
+	isLastInSync := !isServedInSync && !c.Outdated
 	if isLastInSync && e.Coding == nil {
 		mayLackWrites := func(r *volume.CopyReport) bool { return !a.isInSync(r) && r.Epoch <= e.Epoch }
 		return slices.DeleteFunc(slices.Clone(present), mayLackWrites)
@@ -233,10 +236,11 @@ func (a *adviser) presentCopies() map[volume.ID][]*volume.CopyReport {
 	return present
 }
 
-// addsData reports whether the former copy c has something that the present copies of its volume e lack. isLed says
-// that one of the present copies is in sync.
-func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volume.CopyReport) bool {
-	if !isLed { // a rescue that was interrupted must be repeated, so the copy that it has brought does not count
+// addsData reports whether the former copy c has something that the present copies of its volume e lack. It has not if
+// one of them has all of c, or if they have enough shards to read the volume. Otherwise a whole c adds data unless a
+// present copy is in sync (isServedInSync), and a c in shards does if it has a usable shard that they lack.
+func addsData(c cluster.FormerCopy, e *volume.Entry, isServedInSync bool, present []*volume.CopyReport) bool {
+	if !isServedInSync { // an interrupted rescue must be repeated, so the copy that it has brought does not count
 		isUnfinished := func(r *volume.CopyReport) bool { return isHalfRescued(c, e, r) }
 		present = slices.DeleteFunc(slices.Clone(present), isUnfinished)
 	}
@@ -246,11 +250,11 @@ func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volu
 	}
 	encoding := currentEncoding(c, e)
 	presentShards := shardsAmong(present, encoding)
-	if areEnough := encoding.Data > 0 && bits.OnesCount32(presentShards) >= encoding.Data; areEnough {
+	if hasEnoughShards := encoding.Data > 0 && bits.OnesCount32(presentShards) >= encoding.Data; hasEnoughShards {
 		return false
 	}
 	if isWhole := c.Shards.Data == 0; isWhole {
-		return !isLed
+		return !isServedInSync
 	}
 	hasMissingShard := c.Shards.Here&^presentShards != 0
 	return hasMissingShard && hasCurrentShards(c, e, encoding)
@@ -259,7 +263,7 @@ func addsData(c cluster.FormerCopy, e *volume.Entry, isLed bool, present []*volu
 // shardsAmong returns a bit for each shard of the encoding that one of the copies has.
 func shardsAmong(copies []*volume.CopyReport, encoding volume.Shards) (shards uint32) {
 	for _, r := range copies {
-		if r.Shards.End == encoding.End {
+		if r.Shards.End == encoding.End { // encodings are told apart by the length of the prefix that they cover
 			shards |= r.Shards.Here
 		}
 	}
@@ -291,6 +295,7 @@ func isHalfRescued(c cluster.FormerCopy, e *volume.Entry, r *volume.CopyReport) 
 	return hasArrived && isWhole && !recoveryWillUseIt
 }
 
+// isWholeAndAsNew reports whether the present copy r is whole, and at least as new as the former copy c.
 func isWholeAndAsNew(r *volume.CopyReport, c cluster.FormerCopy) bool {
 	isWhole := r.Shards.Data == 0 || r.Whole > 0
 	return isWhole && compareCopies(r, reportOf(c)) >= 0

@@ -121,10 +121,10 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 		req.Token = rand.Uint64() | 1 // never 0; each batch finds the volumes of the earlier ones by it
 	}
 	g := t.growQueue.newRequest(req)
-	open := 0
+	openBefore := 0 // volumes that the earlier batches have opened
 	for {
 		es, err := t.growOnce(ctx, g)
-		if err == nil && len(es) <= open { // es includes the earlier batches, so it must have grown
+		if err == nil && len(es) <= openBefore { // es includes those, so it must have grown
 			err = fmt.Errorf("grow volumes: %w: some were deleted meanwhile", volume.ErrUnavailable)
 		}
 		if err != nil {
@@ -135,8 +135,8 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 			}
 			return nil, err
 		}
-		open = len(es)
-		if open >= req.Count {
+		openBefore = len(es)
+		if len(es) >= req.Count {
 			if away := t.propagateDecisions(ctx); len(away) > 0 {
 				t.log.Info("not all nodes know the new volumes yet", "volumes", len(es), "away", away)
 			}
@@ -148,19 +148,20 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 // growOnce submits the request g for volumes, and waits until the volumes that it gets are open. It submits g again
 // while the error may pass by itself, as when volume servers have yet to report or slots are being freed.
 func (t *term) growOnce(ctx context.Context, g pendingGrow) ([]*volume.Entry, error) {
-	var last error // of the previous attempt
+	var previousErr error
 	for {
 		observed := t.observed.Wait()
 		ids, err := t.submitGrow(ctx, g)
 		if err == nil {
+			// The request has got a place, so the next one of its kind that finds none may wait the full time again.
 			t.shortages.end(place{g.Spec, g.ThreeCopies})
 			return t.awaitOpen(ctx, g.GrowRequest, ids)
 		}
 		ranOutOfTime := ctx.Err() != nil && errors.Is(err, ctx.Err())
-		if ranOutOfTime && last != nil { // the earlier error says why the request had to wait
-			return nil, last
+		if ranOutOfTime && previousErr != nil { // the earlier error says why the request had to wait
+			return nil, previousErr
 		}
-		last = err
+		previousErr = err
 		if refusal := t.refuseGrow(g, err); refusal != nil {
 			return nil, refusal
 		}
@@ -244,7 +245,7 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 // are being deleted to free slots, or space is about to be reclaimed. The caller holds growLock.
 func (t *term) volumesForUpload(view placement.View, req GrowRequest) ([]volume.ID, error) {
 	someNodeLags := false
-	if req.TwoCopies {
+	if req.TwoCopies { // a node that has just failed to keep up would drop out of a new volume too, so it is left out
 		view, someNodeLags = placement.WithoutLagging(view, req)
 	}
 	if es := placement.WritableVolumes(view, req); len(es) > 0 {
@@ -262,11 +263,11 @@ func (t *term) volumesForUpload(view placement.View, req GrowRequest) ([]volume.
 	const count = 1 // the caller waits for it; growAhead creates more if they are needed
 	ids, err := t.createVolumes(view, req, count, placement.PlaceVolumes)
 	if someNodeLags && volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace) {
-		return nil, errLagging
+		return nil, errLagging // the node that was left out may have a place, and may soon catch up
 	}
 	if err != nil {
 		refusal := t.freeSlotsFor(view, req, err)
-		return nil, t.room.explain(view, req, refusal, time.Now())
+		return nil, t.room.explain(view, req, refusal, time.Now()) // volume.ErrRoomComing, if waiting may help
 	}
 	return ids, nil
 }
@@ -385,6 +386,7 @@ func (t *term) growNextBatch(view placement.View, req GrowRequest) ([]volume.ID,
 	if len(unusedIDs) == 0 || stillOpening {
 		return idsOf(es), nil
 	}
+	// This places all n volumes, to see that they fit, but returns only the first batch for creation.
 	placeOneBatch := func(v placement.View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 		sets, err := placement.PlaceAllVolumes(v, req, n)
 		return sets[:min(len(sets), growBatchSize)], err
@@ -442,7 +444,8 @@ func findOpen(cat *catalog.Catalog, ids []volume.ID) (open []*volume.Entry, pend
 // growAhead creates volumes before uploads need them, for one spec in each round. It reports whether some may
 // be left to create.
 func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Time) (more bool) {
-	if now.Sub(t.slotsFreedAt) < freedSlotsReservedFor { // they would take the slots that were freed for a waiting request
+	// Slots were just freed for a waiting request, and volumes created now would take them. So a later round does it.
+	if now.Sub(t.slotsFreedAt) < freedSlotsReservedFor {
 		return true
 	}
 	t.growLock <- struct{}{}

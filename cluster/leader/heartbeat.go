@@ -51,7 +51,7 @@ func (l *Leader) ServeHeartbeat(
 	keepAlive, overdue := time.NewTimer(maxKeepAliveInterval), time.NewTimer(overdueAfter)
 	defer keepAlive.Stop()
 	defer overdue.Stop()
-	for {
+	for { // each pass sends what is due, and then waits for a reason to look again
 		confirmWanted := t.toConfirm.raised.Wait()
 		decided := t.toConfirm.index.Load() // read before the catalog, so that the catalog includes this decision
 		cat, changed := t.opt.Log.Catalog()
@@ -78,7 +78,7 @@ func (l *Leader) ServeHeartbeat(
 			if members, _ := t.opt.Gossip.Watch(); s.node != "" && len(members) > quickGossipMembers {
 				t.prober.probe(t.topo.Node(s.node))
 			}
-		case <-changed:
+		case <-changed: // the catalog has changed
 		case <-confirmWanted: // there are orders to send, or a decision to confirm
 		case <-keepAlive.C:
 			s.keepAliveDue = true
@@ -200,9 +200,9 @@ func (s *heartbeatStream) attach(node volume.NodeID, now time.Time) {
 	s.t.log.Info("volume server connected", "peer", s.node)
 }
 
-// sendOrders sends the node the changed entries, and the orders that are due: to drop, compact, hand over, drain
-// or unmark. decided is the newest decision that the node is to confirm. It sends nothing if there is nothing new
-// and no sign of life is due.
+// sendOrders sends the node the changed entries, and the orders that are due: to drop, compact, hand over (Yield),
+// drain, or remove SeaweedFS's read-only mark (Unmark). decided is the newest decision that the node is to confirm. It
+// sends nothing before the node's first report, or if there is nothing new and no sign of life is due.
 func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error {
 	if s.node == "" {
 		return nil
@@ -224,11 +224,14 @@ func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error
 		o.Drop = s.dropOrders(cat, now)
 		s.straysCheckedAt, s.hasNewReport = now, false
 	}
+	// The leftOvers are orders to set aside SeaweedFS's files that their adopted volumes no longer need.
 	o.Drop = append(o.Drop, s.dropSentAt.takeDue(s.t.leftOvers.ordersFor(s.node), now)...)
 	o.Compact = s.t.compactions.ordersFor(s.node, now, s.compactSentAt)
+	// The next three only go along with other orders or a sign of life; they are no reason to send.
 	o.Unhurried = s.t.compactions.unhurried.Load()
 	o.Pressed = s.t.roomMaker.isUrgent(now)
 	o.Freeable = s.t.space.freeableOn(s.node)
+
 	o.Yield = s.t.primaries.ordersFor(s.node)
 	o.Unmark = s.t.unmark.ordersFor(s.t.topo, s.node, now)
 	s.sentCatalog = cat
@@ -265,6 +268,7 @@ func (s *heartbeatStream) dropOrders(cat *catalog.Catalog, now time.Time) []volu
 		s.t.log.Info("drop ordered", "peer", s.node, "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch,
 			"deleted", d.Deleted, "forgotten", d.Forgotten)
 	}
+	// Older records no longer delay any order, and would only pile up.
 	maps.DeleteFunc(s.dropSentAt, func(_ dropKey, last time.Time) bool { return now.Sub(last) >= 2*dropRetryInterval })
 	return out
 }

@@ -44,7 +44,7 @@ func adviseOnFullDisks(v *cluster.View, problems []cluster.ViewProblem) {
 }
 
 // withDiskProblems returns the problems of a host's disks, followed by the other problems. It adapts the advice of the
-// others to the disks, and leaves out those that only follow from a faulty disk.
+// others to the disks, in place, and leaves out those that only follow from a faulty disk.
 func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewProblem {
 	v := a.view
 	if v.Disks == nil {
@@ -54,7 +54,7 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	adviseOnFullDisks(v, others)
 	problems := a.adviseOnFormerDisks(others)
 	problems = append(problems, diskSetupProblems(v)...)
-	if lacksTwoDisksWithRoom(v) {
+	if lacksTwoDisksWithRoom(v) { // this more exact problem takes the place of the general one
 		others = withoutProblems(others, uploadsRefused)
 		p := warnProblem(uploadsRefused, "uploads are refused: they need two disks that work and have room")
 		problems = append(problems, withFirstStep(p, replaceBeforeDeleting))
@@ -100,7 +100,8 @@ func diskHistoryProblems(d cluster.HostDisk) (problems []cluster.ViewProblem) {
 	return problems
 }
 
-// guardDataOn changes the advice of problems that gives up data, if d may have that data.
+// guardDataOn keeps an operator from giving up data that the disk d may still have. Where problems advise to give data
+// up, it puts a step about d before that advice, or in its place. Several of its cases may apply to one disk.
 func guardDataOn(d cluster.HostDisk, problems []cluster.ViewProblem) {
 	if d.State == cluster.DiskDuplicate {
 		adviseOnDuplicate(problems, d)
@@ -143,7 +144,8 @@ func (a *adviser) problemOfDisk(d cluster.HostDisk, others []cluster.ViewProblem
 	case isMountedButUnused && v.Disks.Converting == "":
 		mayBeNeeded := d.RanApart || mayLackData(v, others)
 		p = unusedDiskProblem(v, d, mayBeNeeded)
-		if d.State == cluster.DiskReplaced && a.catalog.Inherited().BeganWithTakeover() { // LIMITS.md, limit 3
+		// After a takeover, a replaced disk may have files that the store never got; see limit 3 in LIMITS.md.
+		if d.State == cluster.DiskReplaced && a.catalog.Inherited().BeganWithTakeover() {
 			p.First = "the takeover may have continued from unfinished copies, " +
 				"so first check that no file is missing; " + howToExport(d) + cluster.Then + p.First
 		}
@@ -221,10 +223,12 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cl
 	return withReplaceCommand(v, p, d.Path)
 }
 
-// stepsForFaultyDisk says what to try, and what to prepare, before weedd disk replace is run for d.
+// stepsForFaultyDisk says what to try, and what to prepare, before weedd disk replace is run for d. lacksSource says
+// that some volume has no copy to rebuild from.
 func stepsForFaultyDisk(v *cluster.View, d cluster.HostDisk, lacksSource bool) string {
 	steps := d.HowToBringBack()
-	if !hasLostBlobs(v) { // lost objects may need records that are cut off when the disk returns
+	// With lost blobs, bringing it back may not be all: they may be in records that are cut off when the disk returns.
+	if !hasLostBlobs(v) {
 		steps += ", and nothing else is needed"
 	}
 	steps += "; if it is permanently lost, " + howToMountBlank(d)
@@ -299,7 +303,9 @@ func leavingDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem
 // mayLackData reports whether the store may be missing data, so that a disk which is not in use could still be needed.
 func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
 	mayMeanLoss := func(p cluster.ViewProblem) bool {
-		isGraveWarning := p.Headline != "" && !isOfType(p, bucketOverdue) // an upload that never came is on no disk
+		// Grave warnings have a headline. That of an overdue bucket does not count: an upload that never came is on
+		// no disk.
+		isGraveWarning := p.Headline != "" && !isOfType(p, bucketOverdue)
 		return p.Severity == cluster.SeverityError || isGraveWarning
 	}
 	return v.Summary.NotWhole > 0 || v.AwaitsReports() || slices.ContainsFunc(problems, mayMeanLoss)
@@ -320,7 +326,7 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 		return withFirstStep(p,
 			"unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
 	case d.IsUnexamined() && mayBeNeeded:
-		return p // it names the cause
+		return p // p says why it cannot be read; no advice to unmount it, since it may have missing data
 	case d.State == cluster.DiskBlank:
 		return adviseOnBlankDisk(p, v, d)
 	}
@@ -413,7 +419,7 @@ func isSurplusMaster(v *cluster.View, m cluster.ViewMaster) bool {
 		return false
 	}
 	id := nodeOfMaster(v, m)
-	if id == "" || id == v.Disks.Converting {
+	if id == "" || id == v.Disks.Converting { // it is unknown, or the host's single node that is still being converted
 		return false
 	}
 	disk, _ := v.FindDisk(id) // the zero value, without a master, if the disk is gone

@@ -83,7 +83,8 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 	now := time.Now()
 	cat, _ := t.opt.Log.Catalog()
 	inv := newInventory(cat, q)
-	// This is read before the volumes. A node that reports in between is then listed, and not silently left out.
+	// This is read before the volumes. If a node reports in between, it is listed as unheard. In the other order, its
+	// volumes would be missing without a word.
 	inv.Unheard = t.topo.Unreported(cat, now, spareNodes(t.opt.Disks())...)
 
 	ids := slices.Compact(slices.Sorted(slices.Values(q.Volumes)))
@@ -139,7 +140,7 @@ func newInventory(cat *catalog.Catalog, q cluster.InventoryQuery) *cluster.Inven
 // whyTakeoverIsAwaited says which volumes an inventory may lack until weedd takeover has run; "" for none. unknown are
 // the volumes that weedd has made, under numbers that the catalog never used.
 func whyTakeoverIsAwaited(cat *catalog.Catalog, members []cluster.Node, unknown []volume.ID) string {
-	// Their volumes need not be among the unknown ones, because this cluster may have used the same numbers.
+	// Such servers count even without unknown volumes, because this cluster may have used the numbers of theirs.
 	if len(serversOfLostClusters(cat, members)) > 0 {
 		return "volume servers of an earlier cluster wait for weedd takeover"
 	}
@@ -149,7 +150,8 @@ func whyTakeoverIsAwaited(cat *catalog.Catalog, members []cluster.Node, unknown 
 	if cat.Unused() || cat.Inherited().BeganWithTakeover() {
 		return "volumes of an earlier cluster wait for weedd takeover"
 	}
-	// A recovery after lost decisions skips volume numbers (rule R3).
+	// A recovery after lost decisions skips volume numbers (rule R3). So an unknown number below the catalog's highest
+	// may be that of a volume which was made before the recovery.
 	if hasSkippedNumber := slices.Min(unknown) <= cat.MaxVolume(); hasSkippedNumber {
 		return "volumes that the masters may have forgotten wait for weedd takeover"
 	}
@@ -164,13 +166,13 @@ func nextPageIDs(cat *catalog.Catalog, foreign []volume.ID, after volume.ID) []v
 	if found {
 		first++
 	}
-	ids, listed := slices.Clip(foreign), 0
+	ids, surelyListed := slices.Clip(foreign), 0
 	for _, e := range cat.Volumes()[first:] {
 		ids = append(ids, e.Volume)
 		if e.State != volume.StateNew { // describeForBackup may leave a new one out
-			listed++
+			surelyListed++
 		}
-		if listed > cluster.InventoryPage {
+		if surelyListed > cluster.InventoryPage {
 			break
 		}
 	}

@@ -46,7 +46,8 @@ func (k *keyBlocks) highestUngranted(copies []volume.CopyReport) (highest volume
 	defer k.mu.Unlock()
 	for i := range copies {
 		c := &copies[i]
-		if c.MaxKey > catalog.LastRaisingKey { // the ceiling never skips such a key
+		// A client of SeaweedFS may choose so high a key. Skipping past it would use up the range of keys.
+		if c.MaxKey > catalog.LastRaisingKey {
 			continue
 		}
 		if k.hasUngrantedKeyLocked(c, cat) && getsNewFileIDs(c, cat) {

@@ -29,8 +29,9 @@ type lostDecisionMonitor struct {
 	proven map[volume.ID]time.Time
 }
 
-// update notes since when each volume has had a copy that is ahead of its entry. If a copy that the entry names stays
-// ahead for lostDecisionAfter, the loss of decisions is proven, and the volume stays listed for the rest of the term.
+// update notes since when each volume has had a copy that is ahead of its entry, which means that the copy has seen a
+// decision that the catalog lacks. If a copy that the entry names stays ahead for lostDecisionAfter, the masters have
+// certainly lost decisions. Such a volume is "proven", and stays listed for the rest of the term.
 func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -58,7 +59,7 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 			}
 		}
 	}
-	maps.Copy(since, u.proven)
+	maps.Copy(since, u.proven) // the other volumes drop out as soon as no copy is ahead
 	u.aheadSince = since
 }
 

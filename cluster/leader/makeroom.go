@@ -38,9 +38,10 @@ type roomMaker struct {
 	slowedAt   time.Time // when a master last said that uploads had waited
 }
 
-// surveyRoom finds out what frees room, and closes the open volumes that are to go into shards.
+// surveyRoom finds the compactions and conversions that free room on disks which are short of it, and sets the pace of
+// uploads by them. It also closes the open volumes that are to go into shards.
 func (t *term) surveyRoom(view placement.View, now time.Time) {
-	removableBytes := func() int64 {
+	removableBytes := func() int64 { // of S3's deleted objects, if their blobs can be removed at once
 		if objects, canBeRemoved := t.deletedObjects(t.opt.S3()); canBeRemoved {
 			return objects.GarbageBytes
 		}
@@ -63,17 +64,18 @@ func (r *roomMaker) update(work placement.RoomWork, now time.Time) {
 	defer r.mu.Unlock()
 	r.work = work
 	r.rewrites.update(work, now)
-	step := r.timeStepsLocked(now)
+	stepDuration := r.noteStepsLocked(now)
 	r.rate = 0
 	if work.IsComing() {
-		r.rate = uploadRate(work.UploadRoom, step, r.rewrites)
+		r.rate = uploadRate(work.UploadRoom, stepDuration, r.rewrites)
 	}
 }
 
-// uploadRate returns the bytes per second at which uploads would fill room in the time of stepsAhead steps. During a
-// series of rewrites they may also take no more, from one rewrite to the next, than one rewrite gains.
-func uploadRate(room int64, step time.Duration, rewrites rewriteSeries) int64 {
-	bytes, period := room, stepsAhead*step
+// uploadRate returns the limit for uploads in bytes per second. At that rate roomBytes last for stepsAhead steps, which
+// are the compactions or conversions that free more room. While rewrites follow one another, uploads may also take no
+// more from one to the next than one rewrite gains.
+func uploadRate(roomBytes int64, stepDuration time.Duration, rewrites rewriteSeries) int64 {
+	bytes, period := roomBytes, stepsAhead*stepDuration
 	if rewrites.gain > 0 {
 		bytes, period = min(bytes, rewrites.gain), max(period, rewrites.interval)
 	}
@@ -90,8 +92,8 @@ type rewriteSeries struct {
 	interval  time.Duration // between the last two
 }
 
-// update notes the gain of a rewrite that has just begun, and the time since the previous one began. The series ends
-// when the store is no longer tight.
+// update notes, for a rewrite that has just begun, its gain (the bytes that uploads may take for it) and the time since
+// the previous one began. The series ends when the store is no longer tight, which means close to full.
 func (s *rewriteSeries) update(work placement.RoomWork, now time.Time) {
 	if !work.IsTight {
 		*s = rewriteSeries{}
@@ -108,9 +110,9 @@ func (s *rewriteSeries) update(work placement.RoomWork, now time.Time) {
 	s.gain, s.beganAt = work.RewriteGain, now
 }
 
-// timeStepsLocked notes which steps have begun and ended since the last survey. A step is a conversion or a compaction.
+// noteStepsLocked notes which steps have begun and ended since the last survey. A step is a conversion or a compaction.
 // It returns how long a step is expected to take: the longest of the last step, the oldest running one, and minStep.
-func (r *roomMaker) timeStepsLocked(now time.Time) time.Duration {
+func (r *roomMaker) noteStepsLocked(now time.Time) time.Duration {
 	running, longest := map[volume.ID]time.Time{}, time.Duration(0)
 	for _, id := range r.work.Running {
 		began, ok := r.startedAt[id]
@@ -150,12 +152,13 @@ func (r *roomMaker) hasLatelyRun(now time.Time) bool {
 func (r *roomMaker) holdsBackGrowth(view placement.View, spec volume.Spec, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	mayOpenAgain := r.rewrites.gain != 0 && placement.CountWithoutRoom(view, spec) > 0
+	isInRewriteSeries := r.rewrites.gain != 0
+	mayOpenAgain := isInRewriteSeries && placement.CountWithoutRoom(view, spec) > 0
 	if !mayOpenAgain {
 		return false
 	}
 	const wait, pauseAfterWait = forecastLag, forecastLag
-	if now.Sub(r.heldBackAt) > wait+pauseAfterWait {
+	if now.Sub(r.heldBackAt) > wait+pauseAfterWait { // a new wait begins
 		r.heldBackAt = now
 	}
 	return now.Sub(r.heldBackAt) < wait
@@ -183,6 +186,8 @@ func (l *Leader) Pace(ctx context.Context, req cluster.PaceRequest) (cluster.Pac
 	return t.roomMaker.paceFor(req, time.Now()), nil
 }
 
+// paceFor returns the share of the upload rate for the master that sends req; the zero Pace if there is no limit. The
+// rate is divided equally among the masters that have asked within paceMemory.
 func (r *roomMaker) paceFor(req cluster.PaceRequest, now time.Time) cluster.Pace {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -194,7 +199,8 @@ func (r *roomMaker) paceFor(req cluster.PaceRequest, now time.Time) cluster.Pace
 	if r.rate == 0 {
 		return cluster.Pace{}
 	}
-	return cluster.Pace{Rate: max(r.rate/int64(len(r.askedAt)), 1), Disk: r.work.Disk}
+	bytesPerSecond := max(r.rate/int64(len(r.askedAt)), 1) // 0 would mean no limit
+	return cluster.Pace{Rate: bytesPerSecond, Disk: r.work.Disk}
 }
 
 // problems says that uploads are slowed, if they are.

@@ -30,6 +30,7 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 			return out, err
 		}
 	}
+	// Each pass plans for the volumes that are not decided yet, from the newest catalog.
 	for pending := m.Volumes; len(pending) > 0; {
 		steps, err := placement.ResolveForks(t.topo.View(cat, time.Now()), pending, keep.ID)
 		if err != nil {
@@ -37,7 +38,7 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 		}
 		pending = nil
 		for _, s := range steps {
-			e, _ := cat.Volume(s.Volume)
+			before, _ := cat.Volume(s.Volume)
 			next, err := t.batcher.proposeMerge(ctx, m, s.Change)
 			switch {
 			case errors.Is(err, volume.ErrStale): // its entry has changed meanwhile, so it is planned again
@@ -47,7 +48,7 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 			case len(out.Volumes) == maxExplained: // the rest is only counted
 				out.More++
 			default:
-				out.Volumes = append(out.Volumes, cluster.Explanation{Entry: *e, Next: next, Why: s.Reason})
+				out.Volumes = append(out.Volumes, cluster.Explanation{Entry: *before, Next: next, Why: s.Reason})
 			}
 		}
 		cat, _ = t.opt.Log.Catalog()

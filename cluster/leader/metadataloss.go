@@ -21,6 +21,7 @@ const (
 // store the present one.
 func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	losses, headline := v.S3.Losses(), "metadata may be lost"
+	// A loss is certain if it is known which changes were dropped, or if a whole earlier store was given up.
 	isCertain := func(l cluster.NamesLoss) bool { return l.Dropped != "" || l.Store != v.S3.Store }
 	if slices.ContainsFunc(losses, isCertain) {
 		headline = "metadata is lost"
@@ -46,8 +47,9 @@ func earlierStoreProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) clu
 	return withCommand(p, "", "weedd collection delete", collection)
 }
 
-// presentLossProblem reports a loss of metadata in the present store. Its steps revoke the keys that work
-// again, restore what can be restored, and then accept the loss.
+// presentLossProblem reports that the present store may have lost changes of its metadata, or certainly has if
+// loss.Dropped describes them. Its steps revoke the keys that work again because their changes are lost, restore what
+// can be restored, and then accept the loss.
 func presentLossProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) cluster.ViewProblem {
 	const paused = "lifecycle rules are paused, and older data that belongs to no object is kept"
 	p := warnProblem(sweepSpares, "since a recovery, the metadata of S3 may lack its newest changes; %s", paused)

@@ -36,8 +36,10 @@ func adviseOnMountedDisks(v *cluster.View, problems []cluster.ViewProblem) {
 			p = withOnlyStep(p, "%s may have these files; %s; upload them again under their ids; "+untilUnmounted,
 				d.Path, howToExport(d), d.Path)
 		}
+		// Records that were cut off a log may have the objects too. They may be kept only for a week, so the steps that
+		// use them are put back in front of the new advice.
 		if givesUpObjects {
-			p = withCutTailSteps(v, p) // records that were cut off cannot wait
+			p = withCutTailSteps(v, p)
 		}
 		problems[i] = p
 	}
