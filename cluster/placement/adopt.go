@@ -28,7 +28,7 @@ func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settin
 	settings = settings.WithDefaults()
 	p := &planner{candidates: newCandidates(v), settings: settings}
 	allReported := !slices.ContainsFunc(v.Nodes, Node.IsUnheard)
-	known, found := v.volumesByID(), findForeignCopies(v)
+	inCatalog, found := v.volumesByID(), findForeignCopies(v)
 	var out []Adoption
 	for id, f := range found {
 		if len(f.copies) == 0 && len(f.ours) == 0 {
@@ -39,7 +39,7 @@ func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settin
 			isSettled: allReported && waited(id) >= settings.AdoptWait/5,
 			isOver:    waited(id) >= settings.AdoptWait,
 		}
-		a.Adopt, a.Problem = p.planAdoption(id, f, known[id], wait)
+		a.Adopt, a.Problem = p.planAdoption(id, f, inCatalog[id], wait)
 		if a.Adopt != nil || a.Problem != "" {
 			out = append(out, a)
 		}
@@ -245,20 +245,20 @@ func sourceIndex(e *volume.Entry, node volume.NodeID) int {
 	return slices.IndexFunc(e.Sources, func(s volume.Source) bool { return s.Node == node })
 }
 
-// adoptFinishedCopy returns the command that continues the adoption of vol with a copy from an earlier attempt; nil if
-// there is none to use. A node may finish its copy just as another plan replaces the entry. Its files are ours then,
-// and cannot be adopted again.
+// adoptFinishedCopy returns the command that continues the adoption of vol with a copy that an earlier attempt has
+// made; nil if there is none to use. Such a copy arises when a node finishes it just as another plan replaces the
+// entry. Its files are no longer SeaweedFS's then, so they cannot be adopted again.
 func (p *planner) adoptFinishedCopy(f *foreignCopies, vol *Volume) *catalog.Adopt {
 	e := vol.Entry
 	for _, s := range f.ours {
-		source := sourceIndex(e, s.Node)
-		if source < 0 { // the copy may be of another cluster
+		sourceAt := sourceIndex(e, s.Node)
+		if sourceAt < 0 { // the node had no files to adopt, so its copy may be of another cluster
 			continue
 		}
 		if isUsable := s.Report.State == volume.CopyHealthy && p.isNodeAlive(s.Node); !isUsable {
 			continue
 		}
-		if s.Node != e.InSync[0].Node && !p.adoptionStuck(vol) {
+		if plannedHolder := e.InSync[0]; s.Node != plannedHolder.Node && !p.adoptionStuck(vol) {
 			continue // the planned holder may be about to make its own copy
 		}
 		return &catalog.Adopt{
@@ -267,7 +267,7 @@ func (p *planner) adoptFinishedCopy(f *foreignCopies, vol *Volume) *catalog.Adop
 			Spec:       e.Spec,
 			Generation: uint32(s.Report.Revision),
 			Holder:     volume.Holder{Node: s.Node, Copy: s.Report.Copy},
-			Sources:    e.Sources[source : source+1], // it is not known which other sources the copy contains
+			Sources:    e.Sources[sourceAt : sourceAt+1], // it is not known which other sources the copy contains
 			MaxKey:     s.Report.MaxKey,
 		}
 	}
@@ -337,10 +337,10 @@ func (f *foreignCopies) matchesSources(e *volume.Entry) bool {
 	return len(f.copies) == len(e.Sources)
 }
 
-// reconcileAdopted puts a volume that is being adopted into use once its first copy is healthy. The volume
-// becomes full, so that it gets no new file ids (rule R15). Unlike a new volume it is never abandoned, because
-// its files belong to users. One that came from shards is marked to go into shards again, unless an operator
-// wants whole copies.
+// reconcileAdopted puts a volume that is being adopted into use once its first copy is healthy. The volume becomes
+// full, so that it gets no new file ids (rule R15). Unlike a new volume it is never abandoned, because its files belong
+// to users. One that came from SeaweedFS's shards is marked to go into shards again, unless an operator has asked for
+// whole copies (volume.FormPlain).
 func (p *planner) reconcileAdopted(vol *Volume) (Step, bool) {
 	e := vol.Entry
 	if h := e.InSync[0]; !p.isAlive(h) || !vol.isHealthy(h) {

@@ -27,31 +27,31 @@ func PlanShardAdoptions(
 	if p.settings.NoAdopt || slices.ContainsFunc(v.Nodes, Node.IsUnheard) {
 		return nil
 	}
-	busy := adoptionsByDecoder(v)
-	found, known := findForeignShards(v), v.volumesByID()
+	decodesByNode := adoptionsByDecoder(v)
+	found, inCatalog := findForeignShards(v), v.volumesByID()
 	for _, id := range slices.Sorted(maps.Keys(found)) {
-		f, vol := found[id], known[id]
-		if len(f.nodes) == 0 || f.conflicting {
+		f, vol := found[id], inCatalog[id]
+		if len(f.nodes) == 0 || f.conflicting { // there are no shards, or the number is not theirs alone
 			continue
 		}
-		var isAtRisk, isUrgent bool // an urgent adoption does not wait for a busy decoder
+		var isAtRisk, isUrgent bool // urgent: requested or stuck, and so exempt from maxDecodesPerNode
 		if vol == nil {
 			lacksShards := f.missingShards(p) != 0
 			isAtRisk = f.areAtRisk(p, missingFor(id, lacksShards))
 			isUrgent = slices.Contains(requested, id)
-		} else {
+		} else { // the catalog has the volume, so only a retry is left to plan
 			isUrgent = vol.Entry.Adopting() && p.adoptionStuck(vol)
 		}
 		if !isAtRisk && !isUrgent {
 			continue
 		}
-		adopt, problem := p.planShardAdoption(id, f, vol, busy)
+		adopt, problem := p.planShardAdoption(id, f, vol, decodesByNode)
 		if adopt != nil {
 			decoder := adopt.Holder.Node
-			if !isUrgent && busy[decoder] >= maxDecodesPerNode {
+			if !isUrgent && decodesByNode[decoder] >= maxDecodesPerNode {
 				continue
 			}
-			busy[decoder]++
+			decodesByNode[decoder]++
 		}
 		if adopt != nil || problem != "" {
 			out = append(out, Adoption{Volume: id, Adopt: adopt, Problem: problem})
@@ -125,17 +125,33 @@ func (p *planner) strayBeingDrained(s Stray) bool {
 	return n != nil && (n.Drain.Node || n.Drain.Has(s.Report.Dir))
 }
 
-// planShardAdoption returns the command that adopts a volume in SeaweedFS's shards, or the
-// reason why that is refused. It chooses a node that has some of the shards, and enough space,
-// to decode all of them into an ordinary volume. Drained nodes are the last choice.
+// planShardAdoption returns the command that adopts a volume in SeaweedFS's shards, or the reason why that is refused,
+// or neither while too few shards are on live nodes. One node, the decoder, turns the shards into an ordinary volume.
+// vol is nil at the first attempt. busy counts the adoptions under way by decoder.
 func (p *planner) planShardAdoption(
 	id volume.ID, f *foreignShards, vol *Volume, busy map[volume.NodeID]int,
 ) (_ *catalog.Adopt, problem string) {
 	if id > catalog.MaxAdoptedID {
 		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
 	}
-	var eligible []Stray
-	here := uint32(0)
+	eligible, problem := p.eligibleDecoders(id, f)
+	if len(eligible) == 0 {
+		return nil, problem
+	}
+	decoder := p.chooseDecoder(id, eligible, vol, busy)
+	cmd := &catalog.Adopt{Volume: id, Spec: decoder.Report.Spec, Holder: volume.Holder{Node: decoder.Node}}
+	cmd.Spec.Placement = p.redundantPlacement(cmd.Spec.Placement, decoder.Node)
+	if vol != nil { // the command replaces the entry of the stuck attempt
+		cmd.Version = vol.Entry.Version
+	}
+	addSources(cmd, f.nodes)
+	return cmd, ""
+}
+
+// eligibleDecoders lists those shards of f whose node is ready and able to decode the whole volume, and has room for
+// it. If it lists none, problem says why; that is "" if the live nodes have too few shards.
+func (p *planner) eligibleDecoders(id volume.ID, f *foreignShards) (eligible []Stray, problem string) {
+	onLiveNodes := uint32(0) // a bit for each shard
 	for _, s := range f.nodes {
 		r, n := s.Report, p.byID[s.Node]
 		switch {
@@ -148,25 +164,18 @@ func (p *planner) planShardAdoption(
 		case r.Marked:
 			return nil, fmt.Sprintf("it was marked read-only in SeaweedFS; run weedd readonly --undo %d to adopt it", id)
 		}
-		here |= r.Shards.Here
+		onLiveNodes |= r.Shards.Here
 		if n.Ready && r.Shards.Decodes && n.hasRoomToDecode(r) {
 			eligible = append(eligible, s)
 		}
 	}
 	switch {
-	case !f.nodes[0].Report.Shards.Enough(here):
+	case !f.nodes[0].Report.Shards.Enough(onLiveNodes):
 		return nil, "" // foreignShardProblems reports it
 	case len(eligible) == 0:
 		return nil, fmt.Sprintf("none of the nodes with its shards has space for all of its %d bytes", f.nodes[0].Report.Size)
 	}
-	base := p.chooseDecoder(id, eligible, vol, busy)
-	cmd := &catalog.Adopt{Volume: id, Spec: base.Report.Spec, Holder: volume.Holder{Node: base.Node}}
-	cmd.Spec.Placement = p.redundantPlacement(cmd.Spec.Placement, base.Node)
-	if vol != nil {
-		cmd.Version = vol.Entry.Version
-	}
-	addSources(cmd, f.nodes)
-	return cmd, ""
+	return eligible, ""
 }
 
 // hasRoomToDecode reports whether the directory with the shards r can take their whole volume.

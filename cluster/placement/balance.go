@@ -258,28 +258,28 @@ func (b *balancer) countStoredCopies(vol *Volume) (allReported bool) {
 			continue
 		}
 		d := b.diskOf(h.Node, r.Dir)
-		if d == nil {
+		if d == nil { // its node is down, or its directory is missing, drained or of unknown size
 			continue
 		}
-		size := r.OnDisk()
-		d.fs.copyBytes += size
-		d.fs.largestCopy = max(d.fs.largestCopy, size)
+		storedBytes := r.OnDisk()
+		d.fs.copyBytes += storedBytes
+		d.fs.largestCopy = max(d.fs.largestCopy, storedBytes)
 		isInSync := i < len(e.InSync)
 		switch {
 		case b.isLeaving(vol, h):
-			d.fs.pendingFreeBytes += size
+			d.fs.pendingFreeBytes += storedBytes
 		case isInSync && e.Restoring == nil: // it has all its bytes
-			d.volumeBytes += size
+			d.volumeBytes += storedBytes
 			if movable && !r.Compacting {
 				d.copies = append(d.copies, movableCopy{
-					id: e.Volume, vol: vol, holder: h, size: size,
+					id: e.Volume, vol: vol, holder: h, size: storedBytes,
 					indexBytes: int64(r.Files) * indexBytesPerFile,
 					weight:     moveWeight(e, h),
 				})
 			}
 		default: // it is joining or being restored, so it counts with its final size
 			d.volumeBytes += vol.finalBytes(h)
-			d.fs.expect(vol.finalBytes(h), size)
+			d.fs.expect(vol.finalBytes(h), storedBytes)
 		}
 	}
 	return allReported
@@ -322,11 +322,11 @@ func (b *balancer) countIncomingCopies(vol *Volume) {
 		if vol.reportWithDir(h) != nil || b.isLeaving(vol, h) {
 			continue
 		}
-		var old *disk // that it moves away from, on the same node
+		var source *disk // in a move within the node, the disk of the old copy, which cannot get the new one
 		if r := vol.reportFrom(h.Node); r != nil {
-			old = b.diskOf(h.Node, r.Dir)
+			source = b.diskOf(h.Node, r.Dir)
 		}
-		if d := b.emptiestDisk(h.Node, vol.Entry.Spec.Disk, old); d != nil {
+		if d := b.emptiestDisk(h.Node, vol.Entry.Spec.Disk, source); d != nil {
 			d.volumeBytes += vol.finalBytes(h)
 			d.fs.expect(vol.finalBytes(h), 0)
 		}
@@ -353,8 +353,9 @@ func (b *balancer) emptiestDisk(node volume.NodeID, kind volume.DiskType, source
 // isSamePlaceAs reports whether two disks are on one node and one file system, so that no copy moves between them.
 func (d *disk) isSamePlaceAs(other *disk) bool { return d.node == other.node && d.fs == other.fs }
 
-// planNextMove plans one move and counts it as made. Relieving a full disk comes first, then a nearly full one,
-// and last moving from a disk that is much fuller than another.
+// planNextMove plans one move and counts it as made. It tries three kinds of source in turn: a disk that is full, a
+// disk whose file system is used above highWatermark, and a disk that is much fuller than another. The second goes by
+// all bytes in use (fsUsageWith), the third only by the bytes of volumes (fullnessWith).
 func (b *balancer) planNextMove() (cluster.ViewMove, bool) {
 	for _, from := range b.fullDisks() {
 		if m, ok := b.planMoveFrom(from, b.pickForSpace); ok {
@@ -415,13 +416,13 @@ func (b *balancer) pickForRelief(from, to *disk) (best *movableCopy) {
 	if b.isBarred(from, to.node) { // that node may hold none of these copies
 		return nil
 	}
-	copies := from.largestFirst()
+	copies := from.largestFirst() // so the last pick is the smallest
 	for i := range copies {
 		c := &copies[i]
-		if best != nil && c.size < excessBytes { // this and the rest are not enough
+		if best != nil && c.size < excessBytes { // this and all later copies are too small to reach the mark
 			break
 		}
-		if c.size > 0 && b.mayMove(c, from, to) { // mayMove refuses if the target would become the nearly full disk instead
+		if c.size > 0 && b.mayMove(c, from, to) {
 			best = c
 		}
 	}
@@ -439,32 +440,33 @@ func (d *disk) restedBytes() (bytes int64) {
 }
 
 // pickForBalance picks the copy whose move from a disk to an emptier one makes the two most equally full. It returns
-// nil if they are even enough, or no move is allowed and worthwhile.
+// nil if they are even enough, or no move is allowed and worthwhile. The imbalance is the difference between their
+// shares of fullness, and the gap is the bytes that would have to move to end it.
 func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 	imbalance := from.fullnessWith(0) - to.fullnessWith(0)
-	equalizing := bytesToEqualize(imbalance, from, to)
-	minGap := min(b.volumeLimit(from), b.volumeLimit(to)) / minGapDivisor
-	evenEnough := equalizing < minGap || imbalance <= minImbalance*b.meanFullness(from.diskType)
+	gapBytes := bytesToEqualize(imbalance, from, to)
+	minGapBytes := min(b.volumeLimit(from), b.volumeLimit(to)) / minGapDivisor
+	evenEnough := gapBytes < minGapBytes || imbalance <= minImbalance*b.meanFullness(from.diskType)
 	if evenEnough || b.isBarred(from, to.node) {
 		return nil
 	}
-	smallestMove := min(b.settings.VolumeLimit/minMoveDivisor, minGap)
+	minMoveBytes := min(b.settings.VolumeLimit/minMoveDivisor, minGapBytes)
 	wholeCopiesStay := b.shardsWillEvenOut(imbalance, from, to)
 	bestBenefit, suitableBytes := 0.0, int64(0)
 	copies := from.largestFirst()
-	for i := 0; i < len(copies) && copies[i].size >= smallestMove; i++ {
+	for i := 0; i < len(copies) && copies[i].size >= minMoveBytes; i++ {
 		c := &copies[i]
-		overshoots := c.size > equalizing && !halvesImbalance(c.size, from, to)
+		overshoots := c.size > gapBytes && !halvesImbalance(c.size, from, to)
 		awaitsShards := wholeCopiesStay && c.vol.Entry.Coding == nil
 		if c.hasJustMoved() || overshoots || awaitsShards {
 			continue
 		}
 		suitableBytes += c.size
-		if benefit := c.moveBenefit(equalizing); benefit > bestBenefit && b.mayMove(c, from, to) {
+		if benefit := c.moveBenefit(gapBytes); benefit > bestBenefit && b.mayMove(c, from, to) {
 			best, bestBenefit = c, benefit
 		}
 	}
-	if suitableBytes < equalizing/10 { // all of them together would close less than a tenth of the gap
+	if suitableBytes < gapBytes/10 { // all of them together would close less than a tenth of the gap
 		return nil
 	}
 	return best
@@ -498,11 +500,11 @@ func halvesImbalance(n int64, from, to *disk) bool {
 	return isHalved && staysInRange
 }
 
-// moveBenefit rates a move of c between two disks that a move of equalizing bytes would make equal. The benefit is the
-// bytes by which they get closer to that, times the weight of c.
-func (c *movableCopy) moveBenefit(equalizing int64) float64 {
-	overshoot := max(c.size-equalizing, 0)
-	closer := min(c.size, equalizing) - overshoot
+// moveBenefit rates a move of c between two disks that would be equally full once gapBytes have moved. The benefit is
+// the bytes by which they get closer to that, times the weight of c.
+func (c *movableCopy) moveBenefit(gapBytes int64) float64 {
+	overshoot := max(c.size-gapBytes, 0)
+	closer := min(c.size, gapBytes) - overshoot
 	return c.weight * float64(closer)
 }
 
@@ -539,13 +541,13 @@ func (b *balancer) mayMove(c *movableCopy, from, to *disk) bool {
 	return hasRoom && b.mayHoldInstead(to.node, c)
 }
 
-// fitsOnTarget reports whether the disk to has room for the copy c. It must not become nearly full, unless it stays
-// less full than the source. It must keep the space for repairs, and for another volume: otherwise the next uploads
-// would fill it, and send a copy back.
+// fitsOnTarget reports whether the target disk has room for the copy c. The target must not become nearly full, unless
+// it ends up no fuller than the source. It must also keep the space for repairs, and for another volume: otherwise the
+// next uploads would fill it, and send a copy back.
 func (b *balancer) fitsOnTarget(c *movableCopy, from, to *disk) bool {
-	usageLimit := max(highWatermark, from.fsUsageWith(-c.size))
-	keptBytes := max(c.size, to.fs.largestCopy) + b.forRepairs[to.node]
-	return to.fsUsageWith(c.size) <= usageLimit && to.spareWith(c.size+c.indexBytes) >= keptBytes
+	maxUsedShare := max(highWatermark, from.fsUsageWith(-c.size))
+	bytesToKeepFree := max(c.size, to.fs.largestCopy) + b.forRepairs[to.node]
+	return to.fsUsageWith(c.size) <= maxUsedShare && to.spareWith(c.size+c.indexBytes) >= bytesToKeepFree
 }
 
 // mayHoldInstead reports whether the copy c may move to node s: the volume's placement must
@@ -553,23 +555,23 @@ func (b *balancer) fitsOnTarget(c *movableCopy, from, to *disk) bool {
 func (b *balancer) mayHoldInstead(s *candidate, c *movableCopy) bool {
 	e := c.vol.Entry
 	switch {
-	case s.ID == c.holder.Node:
+	case s.ID == c.holder.Node: // a move within the node changes no placement
 		return true
 	case slices.ContainsFunc(b.strays[e.Volume], func(o Stray) bool { return o.Node == s.ID }):
 		return false // an older copy would have to be set aside there before it can be dropped
 	case e.Coding != nil:
 		return b.mayTakeShardsOf(s, c.vol, c.holder)
 	}
-	var nodes []volume.NodeID
+	var otherHolders []volume.NodeID
 	for _, h := range e.InSync {
 		if h != c.holder {
-			nodes = append(nodes, h.Node)
+			otherHolders = append(otherHolders, h.Node)
 		}
 	}
-	if !s.mayHold(e.Spec) || slices.Contains(nodes, s.ID) || b.hasFilesInTheWay(s, e) {
+	if !s.mayHold(e.Spec) || slices.Contains(otherHolders, s.ID) || b.hasFilesInTheWay(s, e) {
 		return false
 	}
-	return b.fitsPlacement(e.Spec.Placement, append(nodes, s.ID))
+	return b.fitsPlacement(e.Spec.Placement, append(otherHolders, s.ID))
 }
 
 func (b *balancer) meanFullness(kind volume.DiskType) float64 {
@@ -695,7 +697,8 @@ const (
 	pendingDrain
 )
 
-// pendingWork is PendingWork for one volume. It says for what vol is getting a new copy, or could get one now.
+// pendingWork says whether moves for balance have to wait for a repair of vol, for a drain, or for nothing. They wait
+// while vol is getting a new copy for one of these, could get one now, or may soon need one.
 func (p *planner) pendingWork(vol *Volume) pendingKind {
 	e := vol.Entry
 	holders := slices.Concat(e.InSync, e.Joining)
@@ -720,8 +723,8 @@ func (p *planner) pendingWork(vol *Volume) pendingKind {
 	return pendingRepair
 }
 
-// getsNewCopy reports whether one of these holders of vol is catching up, or too few of them stay and a node can take
-// a further copy. A copy that joins on a full disk does not count as catching up.
+// getsNewCopy reports whether vol is getting a new copy, or could get one now: one of holders is catching up, or too
+// few of them stay and a node can take a further copy. A copy that joins on a full disk does not count as catching up.
 func (p *planner) getsNewCopy(vol *Volume, holders []volume.Holder) bool {
 	staying := 0
 	for _, h := range holders {
@@ -733,6 +736,6 @@ func (p *planner) getsNewCopy(vol *Volume, holders []volume.Holder) bool {
 		}
 		staying++
 	}
-	const detailed = false
+	const detailed = false // it matters only whether there is a reason
 	return staying < vol.Entry.Spec.Placement.Copies() && p.whyNoDestination(vol, detailed) == ""
 }

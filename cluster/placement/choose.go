@@ -147,6 +147,7 @@ func (c *candidates) countVolume(vol *Volume) {
 	}
 }
 
+// countCopyInSync adds the copy in sync h of vol to the load of its node s.
 func (c *candidates) countCopyInSync(s *candidate, vol *Volume, h volume.Holder) {
 	e := vol.Entry
 	s.copies++
@@ -156,17 +157,18 @@ func (c *candidates) countCopyInSync(s *candidate, vol *Volume, h volume.Holder)
 	if h.Node == e.Primary {
 		s.primaries++
 	}
-	if vol.reportFrom(h.Node) == nil {
+	if vol.reportFrom(h.Node) == nil { // the node's reports do not show its slot as used yet
 		s.freeSlots[c.diskTypeOf(s, e)]--
 	}
 }
 
-// countJoiningCopy adds the joining copy h of vol to the load of its node s.
+// countJoiningCopy adds the joining copy h of vol to the load of its node s. A copy that cannot advance takes a slot,
+// but does not count as work in progress, so that it keeps no other copy waiting.
 func (c *candidates) countJoiningCopy(s *candidate, vol *Volume, h volume.Holder) {
 	e := vol.Entry
 	s.copies++
-	isHeldUp := vol.hasUnrepairableShards() || c.hasTooFewShards(vol) || vol.isBad(h)
-	if !isHeldUp {
+	cannotAdvance := vol.hasUnrepairableShards() || c.hasTooFewShards(vol) || vol.isBad(h)
+	if !cannotAdvance {
 		s.joining++
 		s.incoming += vol.bytesToArrive(h)
 		if e.Coding == nil {
@@ -232,10 +234,10 @@ func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	return nil, c.errNoLayout(req)
 }
 
-// chooseFewerNodes picks the usable nodes for a new volume whose other copies can follow on nodes that are down now.
-// It returns nil if there are no such nodes.
+// chooseFewerNodes picks fewer nodes for a new volume than its placement asks for, the primary first. It returns nil
+// unless nodes that are down now could take the other copies later, and enough nodes are usable now for req.
 func (c *candidates) chooseFewerNodes(req GrowRequest, usable func(*candidate) bool) []volume.NodeID {
-	// If enough nodes are up, they only lack room. A node that is down then helps only if it brings some.
+	// If the nodes that are up would do but for their free slots, a node that is down helps only if it brings a slot.
 	lacksOnlyRoom := c.findFullLayout(req, (*candidate).acceptsCopies) != nil
 	availableLater := func(s *candidate) bool {
 		mayReturn := !s.Alive && s.isStaying()
@@ -269,10 +271,10 @@ func (c *candidates) findFullLayout(req GrowRequest, usable func(*candidate) boo
 		}
 	}
 	c.sortNodes(usableNodes, compareForPrimary)
-	primaries := slices.Clone(usableNodes)
-	req.preferRequester(primaries)
-	c.sortNodes(usableNodes, compareForCopy)
-	for _, anchor := range primaries {
+	possiblePrimaries := slices.Clone(usableNodes)
+	req.preferRequester(possiblePrimaries)
+	c.sortNodes(usableNodes, compareForCopy) // the other copies are picked in an order of their own
+	for _, anchor := range possiblePrimaries {
 		if !req.allowsPrimary(anchor) {
 			continue
 		}
@@ -302,8 +304,9 @@ func (c *candidates) pickAround(anchor *candidate, p volume.Placement, among []*
 	)
 }
 
-// preferRequester moves the node r.From to the front of the sorted candidates for the primary, unless that
-// would make the load less even. See GrowRequest.From.
+// preferRequester moves the node r.From, where uploads wait for the new volume, to the front of the sorted candidates
+// for the primary. As the primary, it need not forward their bytes. It is moved only if it is as lightly loaded as the
+// first, or if all candidates get a copy anyway and it has as few of this spec as the first.
 func (r GrowRequest) preferRequester(primaries []*candidate) {
 	i := slices.IndexFunc(primaries, func(s *candidate) bool { return s.ID == r.From })
 	if i <= 0 { // it is no candidate, or the first already
@@ -379,22 +382,22 @@ func (c *candidates) fitsAround(p volume.Placement, nodes []volume.NodeID, ancho
 	if center == nil {
 		return false
 	}
-	same, racks, dcs := 0, map[string]bool{}, map[string]bool{}
+	inAnchorRack, racksSeen, dcsSeen := 0, map[string]bool{}, map[string]bool{}
 	for _, id := range nodes {
 		s := c.byID[id]
 		switch {
 		case s == nil:
 			return false
 		case s.zone() == center.zone():
-			same++
+			inAnchorRack++
 		case s.DataCenter == center.DataCenter:
-			racks[s.Rack] = true
+			racksSeen[s.Rack] = true
 		default:
-			dcs[s.DataCenter] = true
+			dcsSeen[s.DataCenter] = true
 		}
 	}
-	oneCopyInEach := len(racks)+len(dcs) == len(nodes)-same
-	isWithinPlacement := same <= 1+otherNodes && len(racks) <= otherRacks && len(dcs) <= otherDCs
+	oneCopyInEach := len(racksSeen)+len(dcsSeen) == len(nodes)-inAnchorRack
+	isWithinPlacement := inAnchorRack <= 1+otherNodes && len(racksSeen) <= otherRacks && len(dcsSeen) <= otherDCs
 	return oneCopyInEach && isWithinPlacement
 }
 
@@ -411,42 +414,41 @@ func (c *candidates) canCompleteLayout(p volume.Placement, nodes []volume.NodeID
 // other data centers.
 func (c *candidates) hasLayoutAround(p volume.Placement, anchor volume.NodeID, usable func(*candidate) bool) bool {
 	center := c.byID[anchor]
-	same, racks, dcs := 0, map[string]bool{}, map[string]bool{}
+	inAnchorRack, racksSeen, dcsSeen := 0, map[string]bool{}, map[string]bool{}
 	for _, s := range c.all {
 		switch {
 		case !usable(s):
 		case s.zone() == center.zone():
-			same++
+			inAnchorRack++
 		case s.DataCenter == center.DataCenter:
-			racks[s.Rack] = true
+			racksSeen[s.Rack] = true
 		default:
-			dcs[s.DataCenter] = true
+			dcsSeen[s.DataCenter] = true
 		}
 	}
 	otherDCs, otherRacks, otherNodes := p.Digits()
-	return same >= 1+otherNodes && len(racks) >= otherRacks && len(dcs) >= otherDCs
+	return inAnchorRack >= 1+otherNodes && len(racksSeen) >= otherRacks && len(dcsSeen) >= otherDCs
 }
 
-// chooseExtraNode finds a node for one more copy of a volume that has copies on nodes. It
-// prefers a node that leaves places for the copies still to follow, then one with spare space,
-// then the one with the fewest copies.
+// chooseExtraNode finds a node for one more copy of a volume that has copies on nodes. It prefers a node with which the
+// placement can still be completed; any other is a dead end, and the last resort. Among equals, isRoomier decides.
 func (c *candidates) chooseExtraNode(
 	id volume.ID, spec volume.Spec, nodes []volume.NodeID, usable func(*candidate) bool,
 ) (volume.NodeID, bool) {
 	eligible := func(s *candidate) bool { return usable(s) && s.hasFreeSlot(c.diskTypeFor(s, id, spec.Disk)) }
 	isBetter := func(s, best *candidate) bool { return best == nil || isRoomier(s, best, id, spec.Disk) }
 	isLastCopy := len(nodes)+1 >= spec.Placement.Copies()
-	var best, bestDeadEnd *candidate // a dead end leaves no places for the copies to follow
+	var best, bestDeadEnd *candidate
 	for _, s := range c.all {
-		isTaken := slices.Contains(s.Blocked, id) || slices.Contains(nodes, s.ID)
-		if !eligible(s) || isTaken || !isBetter(s, best) {
+		hasFilesOfVolume := slices.Contains(s.Blocked, id) || slices.Contains(nodes, s.ID)
+		if !eligible(s) || hasFilesOfVolume || !isBetter(s, best) {
 			continue
 		}
-		extended := append(slices.Clip(nodes), s.ID)
-		if !c.fitsPlacement(spec.Placement, extended) {
+		withThisNode := append(slices.Clip(nodes), s.ID)
+		if !c.fitsPlacement(spec.Placement, withThisNode) {
 			continue
 		}
-		if isLastCopy || c.canCompleteLayout(spec.Placement, extended, eligible) {
+		if isLastCopy || c.canCompleteLayout(spec.Placement, withThisNode, eligible) {
 			best = s
 		} else if isBetter(s, bestDeadEnd) {
 			bestDeadEnd = s
@@ -511,24 +513,25 @@ func (r GrowRequest) allowsPrimary(s *candidate) bool {
 // shortage is temporary, volume.ErrNoSpace if somebody has to delete files or add a disk or
 // a node, and volume.ErrUnsatisfiable if even all nodes, alive and well, would not do.
 func (c *candidates) errNoLayout(req GrowRequest) error {
-	p, n := req.Spec.Placement, c.tallyNodes(req)
-	others, state := n.describeOthers(), n.describe()
+	placement, tally := req.Spec.Placement, c.tallyNodes(req)
+	notReadyText, allNodesText := tally.describeOthers(), tally.describe()
 	kind := c.shortageKind(req)
 	switch {
-	case n.ready == 0:
-		return fmt.Errorf("%w: no volume server is ready (%s)", kind, others)
-	case n.mayBePrimary == 0:
-		return fmt.Errorf("%w: no volume server is ready in %s; %s", kind, req.describeLocation(), state)
+	case tally.ready == 0:
+		return fmt.Errorf("%w: no volume server is ready (%s)", kind, notReadyText)
+	case tally.mayBePrimary == 0:
+		return fmt.Errorf("%w: no volume server is ready in %s; %s", kind, req.describeLocation(), allNodesText)
 	case c.findFullLayout(req, (*candidate).acceptsCopies) == nil:
-		return fmt.Errorf("%w: placement %s needs %s; %s", kind, p, describePlacement(p), state)
+		return fmt.Errorf("%w: placement %s needs %s; %s", kind, placement, describePlacement(placement), allNodesText)
 	}
-	var full []string
+	var whyNodesAreFull []string // the ready nodes suit the placement, so what they lack is free slots
 	for _, s := range c.all {
 		if s.acceptsCopies() && !s.hasFreeSlot(req.Spec.Disk) {
-			full = append(full, fmt.Sprintf("node %s: %s", s.ID, s.whyFull(req.Spec.Disk)))
+			whyNodesAreFull = append(whyNodesAreFull, fmt.Sprintf("node %s: %s", s.ID, s.whyFull(req.Spec.Disk)))
 		}
 	}
-	return fmt.Errorf("%w: a new volume with placement %s does not fit; %s", kind, p, strings.Join(full, "; "))
+	return fmt.Errorf("%w: a new volume with placement %s does not fit; %s",
+		kind, placement, strings.Join(whyNodesAreFull, "; "))
 }
 
 // nodeTally counts the nodes by what they can do for one request.
@@ -539,6 +542,7 @@ type nodeTally struct {
 	zones        map[zone]int // of those that are ready
 }
 
+// tallyNodes counts the nodes for the message of errNoLayout. Each is counted under the first case that applies.
 func (c *candidates) tallyNodes(req GrowRequest) nodeTally {
 	n := nodeTally{zones: map[zone]int{}}
 	for _, s := range c.all {
@@ -655,8 +659,8 @@ func describePlacement(p volume.Placement) string {
 	return s
 }
 
-// PlaceVolumes chooses the nodes for up to n new volumes, each with regard to those before. It
-// fails only when not even one can be placed.
+// PlaceVolumes chooses the nodes for up to n new volumes, each with regard to those before. It fails only when not even
+// one can be placed. For S3 volumes with two copies, the two nodes take turns as the primary; see route.
 func PlaceVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 	c := newCandidates(v)
 	routes := routeCounts{}

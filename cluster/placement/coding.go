@@ -90,26 +90,26 @@ func PlanConversions(v View, settings Settings, code CodeSettings) (out Conversi
 	out.Stuck, out.WhyStuck = p.countStuckShards(v)
 	postponed := 0
 	for _, vol := range p.conversionCandidates(code) {
-		if postponed == maxPostponedConversions { // each was costly to plan, only to wait
+		if postponed == maxPostponedConversions { // planning is costly, and further volumes would probably wait too
 			break
 		}
 		if slices.ContainsFunc(vol.Entry.InSync, load.isAtLimit) || code.isTooSoon(vol) {
 			continue
 		}
-		s, blocker := p.planConversion(vol, code)
+		step, blocker := p.planConversion(vol, code)
 		switch {
 		case blocker.blocks():
 			out.noteBlocked(vol, blocker)
-		case s.Change.Next.Coding == vol.Entry.Coding: // the step only closes the volume
-			out.Steps = append(out.Steps, s)
-		case load.allows(p, vol, s.Change.Next):
-			load.add(s.Change.Next)
-			p.reserveShards(s.Change.Next)
+		case step.Change.Next.Coding == vol.Entry.Coding: // it only closes the volume to new files, which adds no load
+			out.Steps = append(out.Steps, step)
+		case load.allows(p, vol, step.Change.Next):
+			load.add(step.Change.Next)
+			p.reserveShards(step.Change.Next)
 			if goesIntoShards := vol.Entry.Coding == nil; goesIntoShards {
-				code.AwaitsRoom = true // the next volumes can wait for the room of its whole copies
+				code.AwaitsRoom = true // its whole copies will be shed, and later volumes can wait for that room
 			}
-			out.Steps = append(out.Steps, s)
-		default:
+			out.Steps = append(out.Steps, step)
+		default: // it could begin, but other work comes first
 			postponed++
 		}
 	}
@@ -137,8 +137,9 @@ func (l conversionLoad) isAtLimit(h volume.Holder) bool {
 	return l.byNode[h.Node] >= maxConversionsPerNode
 }
 
-// allows reports whether the conversion of vol to next may begin now. Repairs come first, but one volume of a pressed
-// disk may always go into shards.
+// allows reports whether the conversion of vol to the entry next may begin now. It waits for repairs, for nodes with
+// too many conversions, and for nodes that are too busy to build a new copy. The exception is a volume on a disk that
+// is short of room (pressed): if no other conversion runs, it goes into shards at once.
 func (l conversionLoad) allows(p *planner, vol *Volume, next volume.Entry) bool {
 	isOnlyConversion, goesIntoShards := len(l.byNode) == 0, vol.Entry.Coding == nil
 	if isOnlyConversion && goesIntoShards && p.isPressed(vol) {
@@ -168,11 +169,11 @@ func (p *planner) reserveShards(next volume.Entry) {
 	if c.Stage != volume.CodingBegun {
 		return
 	}
-	shardLength := c.End / int64(c.Data)
+	bytesPerShard := c.End / int64(c.Data)
 	for i, h := range slices.Concat(next.InSync, next.Joining) { // beginEncoding lists the parts in this order
 		s := p.byID[h.Node]
-		s.incoming += shardLength * int64(bits.OnesCount32(c.Parts[i].Shards))
-		if NeedsCopyID(h) {
+		s.incoming += bytesPerShard * int64(bits.OnesCount32(c.Parts[i].Shards))
+		if isNewCopy := NeedsCopyID(h); isNewCopy {
 			s.copies++
 			s.joining++
 		}
@@ -193,7 +194,7 @@ func (p *planner) workUnderWay(v View) (conversions map[volume.NodeID]int, repai
 		switch e := vol.Entry; {
 		case !vol.isConverting():
 			mayBeRepaired := e.State != volume.StateNew && !vol.atRest
-			if !repairing && mayBeRepaired {
+			if !repairing && mayBeRepaired { // one such volume is enough
 				repairing = p.isCatchingUp(vol)
 			}
 		case !p.conversionHalted(vol):
@@ -221,8 +222,8 @@ func (p *planner) countStuckShards(v View) (stuck int, first string) {
 	return stuck, first
 }
 
-// conversionCandidates lists the volumes that may have to be converted: first those that an operator has
-// marked, then those on the fullest of the pressed disks, then those that have been idle for longest.
+// conversionCandidates lists the volumes that may have to be converted: first those that an operator has marked, then
+// those on disks that are short of room (pressed), the fullest first, then those that have been idle for longest.
 func (p *planner) conversionCandidates(code CodeSettings) (volumes []*Volume) {
 	pressure := map[*Volume]float64{}
 	for vol := range p.view.eachVolume {
@@ -325,8 +326,8 @@ const AdoptedFirst = "it is adopted from SeaweedFS's files first"
 
 // SetForm returns the changes that mark the volumes ids to go into shards, or with undo to be kept as whole copies.
 // PlanConversions acts on the marks later. out tells the operator, for each volume, the step that will follow or why
-// none does. A volume that can never go into shards refuses the whole request; with skipImpossible it only stays
-// unmarked.
+// none does; a trial plan with the new mark finds that out. A volume that can never go into shards makes the whole
+// request fail; with skipImpossible it only stays unmarked.
 func SetForm(
 	v View, settings Settings, code CodeSettings, ids []volume.ID, undo, skipImpossible bool,
 ) (changes []catalog.Change, out []cluster.Explanation, err error) {
@@ -336,20 +337,20 @@ func SetForm(
 		marked := *e
 		marked.Form = requestedForm(e, undo)
 		step, blocker := p.planConversion(vol.withEntry(&marked), code)
-		isImpossible := blocker.permanent && !undo
+		neverInShards := blocker.permanent && !undo
 		explanation := cluster.Explanation{Entry: *e}
 		switch {
 		case e.Adopting():
 			explanation.Next, explanation.Why = &marked, AdoptedFirst
 		case !blocker.blocks():
 			explanation.Next, explanation.Why = &step.Change.Next, step.Reason
-		case isImpossible && !skipImpossible:
+		case neverInShards && !skipImpossible:
 			return blocker.why
 		default:
 			explanation.Waits = []string{blocker.why}
 		}
 		out = append(out, explanation)
-		if marked.Form != e.Form && !isImpossible {
+		if marked.Form != e.Form && !neverInShards {
 			changes = append(changes, catalog.Change{Version: e.Version, Next: marked})
 		}
 		return ""
@@ -422,9 +423,9 @@ func (p *planner) planDecoding(vol *Volume, code CodeSettings) (s Step, blocker 
 	return s, noConversion{}
 }
 
-// whyLeaveShards says why a volume in shards should become whole copies again; "" if it should
-// not. The reasons are an operator's request, much garbage while the masters know no rewrites, or a tail so long that
-// shards save no space.
+// whyLeaveShards says why a volume in shards should be decoded into whole copies again; "" if it should not. There are
+// three reasons: an operator has asked for it; it needs a compaction, and the masters cannot order that straight from
+// the shards; or its tail, which every holder stores in full, takes more than the shards save.
 func (vol *Volume) whyLeaveShards(code CodeSettings) string {
 	e, r := vol.Entry, vol.reportFrom(vol.Entry.Primary)
 	if e.Form == volume.FormPlain {
@@ -434,19 +435,19 @@ func (vol *Volume) whyLeaveShards(code CodeSettings) string {
 	if !isReported || !compactsAutomatically || e.Coding.Stage != volume.CodingDone {
 		return ""
 	}
-	isDue := code.Garbage.IsDue(vol)
-	getsCompacted := r.Compacting || isDue || vol.needsRewriteForSpace(code.Garbage.Threshold)
+	hasEnoughGarbage := code.Garbage.IsDue(vol)
+	getsCompacted := r.Compacting || hasEnoughGarbage || vol.needsRewriteForSpace(code.Garbage.Threshold)
 	if getsCompacted && code.CanRewrite {
 		return "" // it is compacted straight from its shards, which writes less
 	}
-	if isDue {
+	if hasEnoughGarbage {
 		return fmt.Sprintf("%.0f%% of it is deleted and replaced files, so it needs compaction", 100*vol.GarbageShare())
 	}
-	tail := r.Size - e.Coding.End
-	if onAllHolders := tail * int64(len(e.InSync)); onAllHolders > bytesSavedByShards(e) {
+	tailBytes := r.Size - e.Coding.End
+	if onAllHolders := tailBytes * int64(len(e.InSync)); onAllHolders > bytesSavedByShards(e) {
 		return fmt.Sprintf(
 			"%d bytes were written to it after it went into shards, and each of its %d copies stores them in full",
-			tail, len(e.InSync))
+			tailBytes, len(e.InSync))
 	}
 	return ""
 }
@@ -523,23 +524,25 @@ func (p *planner) obstacleToEncoding(vol *Volume, r *volume.CopyReport, code Cod
 	case slices.ContainsFunc(e.InSync, noShardSupport):
 		return noConversion{why: "one of its nodes has a file system or a version that does not support shards"}
 	case !vol.allCopiesStable(p.candidates) || r.Committed < r.Size:
+		// With all copies there and well, it only awaits a report, a commit or a compaction, which end by themselves.
 		hasAllCopies := len(e.InSync) >= e.Copies() && len(e.Joining) == 0 && isTrueOfAll(e.InSync, isWell)
 		return noConversion{why: "not all of its copies are available, healthy and in sync", passing: hasAllCopies}
 	case slices.ContainsFunc(e.InSync, leaves):
 		return noConversion{why: "one of its copies must move first"}
-	case r.Version != 0:
+	case r.Version != 0: // 0 stands for the usual version of the records, which is 3
 		why := fmt.Sprintf("its records have version %d, which is not put into shards", r.Version)
 		return noConversion{why: why, permanent: true}
 	case slices.ContainsFunc(p.strays[e.Volume], p.awaitsComparison):
 		allGoSoon := !slices.ContainsFunc(p.strays[e.Volume], p.lingers)
 		return noConversion{why: "other files with its volume number must be compared with it first", passing: allGoSoon}
-	case code.Garbage.IsDue(vol) && p.obstacleToCompaction(vol).Lacks == 0: // no disk lacks the room for that
+	case code.Garbage.IsDue(vol) && p.obstacleToCompaction(vol).Lacks == 0: // unless a disk lacks the room to compact
 		return noConversion{why: "it must be compacted first"}
 	}
 	return noConversion{}
 }
 
-// obstacleOfRecentUpload blocks while vol has not been quiet for long enough. An operator's request does not wait.
+// obstacleOfRecentUpload keeps vol out of shards until it has had no upload for code.IdleAfter. On a disk that is short
+// of room (pressed), pressedIdleAfter is enough. An operator's request does not wait.
 func (p *planner) obstacleOfRecentUpload(vol *Volume, code CodeSettings) noConversion {
 	switch quiet := vol.sinceLastUpload(); {
 	case vol.hasOperatorsMark() || quiet >= code.IdleAfter:

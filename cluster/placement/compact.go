@@ -97,13 +97,14 @@ func (c *candidates) volumesAwaitingDrop(strays []Stray) map[volume.ID]bool {
 }
 
 // wantsCompaction reports whether vol should be compacted now, because of damage or at least that share of garbage.
+// awaitsDrop has the volumes with a former copy that has yet to be dropped.
 func (vol *Volume) wantsCompaction(share float64, awaitsDrop map[volume.ID]bool) bool {
 	switch {
 	case vol.HasDeadDamage(): // new copies and drops may wait for this compaction, so it waits for neither
 		return true
 	case awaitsDrop[vol.Entry.Volume]: // the former copy could not be compared with the new files, and would be set aside
 		return false
-	case share == 0 && vol.hasUnnamedDamage():
+	case share == 0 && vol.hasUnnamedDamage(): // only a compaction ends that damage, so it needs no garbage
 		return true
 	}
 	return vol.GarbageShare() > 0 && vol.GarbageShare() >= share

@@ -33,12 +33,13 @@ type Rewrite struct {
 	Awaited Location
 }
 
-// PlanRewrites plans a rewrite for each volume in shards that is damaged, lacks the space to be
-// decoded, is due by code.Garbage, or has at least that share of garbage. The damaged ones come first, then those with
-// the most garbage. A rewrite that takes space waits until the volumes before it are in shards again.
-func PlanRewrites(v View, settings Settings, code CodeSettings, share float64) (out []Rewrite) {
+// PlanRewrites plans a rewrite for each volume in shards that is damaged, lacks the space to be decoded, is due by
+// code.Garbage, or has at least the share of garbage that an operator has requested. Without a request, requestedShare
+// is math.Inf(1). The damaged ones come first, then those with the most garbage. A rewrite that takes space waits until
+// the volumes before it are in shards again.
+func PlanRewrites(v View, settings Settings, code CodeSettings, requestedShare float64) (out []Rewrite) {
 	p := newPlanner(v, settings)
-	hasQueue := sync.OnceValue(func() bool { return p.hasQueueForShards(code) })
+	hasQueue := sync.OnceValue(func() bool { return p.hasQueueForShards(code) }) // once, since it examines all volumes
 	for vol := range v.eachVolume {
 		hasAllShardsMade := vol.Entry.Coding != nil && vol.Entry.Coding.Stage != volume.CodingBegun
 		if !hasAllShardsMade || vol.Entry.Unsure {
@@ -50,7 +51,7 @@ func PlanRewrites(v View, settings Settings, code CodeSettings, share float64) (
 			NeedsSpace: vol.needsRewriteForSpace(code.Garbage.Threshold),
 			HasGarbage: p.isRewriteDue(vol, code, hasQueue),
 		}
-		isRequested := vol.GarbageShare() > 0 && vol.GarbageShare() >= share
+		isRequested := vol.GarbageShare() > 0 && vol.GarbageShare() >= requestedShare
 		if r.isNecessary() || r.HasGarbage || isRequested {
 			p.completeRewrite(&r, vol, code, hasQueue)
 			out = append(out, r)
@@ -95,8 +96,10 @@ func moreUrgentFirst(a, b Rewrite) int {
 	return cmp.Or(cmp.Compare(urgency(b), urgency(a)), cmp.Compare(a.Volume.Entry.Volume, b.Volume.Entry.Volume))
 }
 
-// restrainGrowingRewrite holds back a rewrite r whose copies take more room than the shards of vol. Garbage is a reason
-// for it only if the copies leave room for new shards. On a pressed disk, r also gets what it has to wait for.
+// restrainGrowingRewrite holds back a rewrite r whose copies take more room than the shards of vol. If the copies would
+// leave no room for new shards, garbage is no longer a reason for it. If vol is on a disk that is short of room
+// (pressed) and will get new shards, it also notes in r what the rewrite has to wait for. hasQueue reports whether
+// volumes are on their way into shards or out of them.
 func (p *planner) restrainGrowingRewrite(r *Rewrite, vol *Volume, code CodeSettings, hasQueue func() bool) {
 	leavesRoom := p.leavesRoomForShards(vol, r.Order.Copies)
 	if !leavesRoom {
@@ -105,7 +108,7 @@ func (p *planner) restrainGrowingRewrite(r *Rewrite, vol *Volume, code CodeSetti
 	if p.returnsToShards(vol, code) && p.isPressed(vol) {
 		r.RunsAlone = p.uploadRoomFor(vol.Entry.Spec).isTight()
 		switch {
-		case hasQueue():
+		case hasQueue(): // their conversions need the room first
 			r.AwaitsShards = true
 		case leavesRoom: // it need not wait
 		case code.AwaitsRoom: // other work is freeing room
@@ -154,9 +157,9 @@ func (vol *Volume) isWorthARewriteForSpace(threshold float64) bool {
 	return threshold > 0 && vol.GarbageShare() >= max(minShardGarbage, threshold) && !vol.growsByRewrite()
 }
 
-// planRewrite plans the compaction of a volume in shards into ordinary copies. It fills in r
-// with the shards to do without, the copies that write the new files, and a change of the
-// primary if that is not one of them. If the rewrite cannot begin now, it returns the reason.
+// planRewrite plans the compaction of a volume in shards into ordinary copies. It fills in r with the shards that are
+// given up, the copies that write the new files, whether these may lack the room, and a change of the primary if that
+// is not one of them. If the rewrite cannot begin now, it returns the reason.
 func (d *draft) planRewrite(r *Rewrite) (waits string) {
 	e := d.vol.Entry
 	primary := d.vol.reportFrom(e.Primary)
@@ -195,8 +198,9 @@ func (d *draft) planRewrite(r *Rewrite) (waits string) {
 // Any other begins with none abandoned, and its rewrite fails if it turns out to need them.
 func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 	e, c := d.vol.Entry, d.vol.Entry.Coding
-	missing = c.All() // the loop takes out those that a holder has
-	declaredLost, overdueMayReturn := uint32(0), false
+	missing = c.All()         // the loop takes out those that a holder has
+	declaredLost := uint32(0) // the shards of nodes that an operator has given up for good
+	overdueMayReturn := false // a holder has been down for long, but was not given up
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		switch s, r := d.byID[h.Node], d.vol.exactReport(h); {
 		case s != nil && s.isDeclaredLost():
@@ -216,11 +220,12 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 			missing &^= r.Shards.Here & c.Shards(h.Copy)
 		}
 	}
-	if left := bits.OnesCount32(c.All() &^ missing); left < c.Data {
-		return 0, fmt.Sprintf("only %d of its shards are available, and reading needs %d", left, c.Data)
+	if availableShards := bits.OnesCount32(c.All() &^ missing); availableShards < c.Data {
+		return 0, fmt.Sprintf("only %d of its shards are available, and reading needs %d", availableShards, c.Data)
 	}
-	dir, found := d.findMissingDir() // of any node, since no report says what a missing directory holds
-	dirMayHaveThem := found && missing&^declaredLost != 0
+	dir, isDirMissing := d.findMissingDir() // of any node, since no report says what a missing directory holds
+	notGivenUp := missing &^ declaredLost
+	dirMayHaveThem := isDirMissing && notGivenUp != 0
 	switch {
 	case dirMayHaveThem && rw.Damaged:
 		rw.Awaited = dir

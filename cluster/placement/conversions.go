@@ -75,7 +75,7 @@ func (p *planner) runningConversion(vol *Volume) (c Conversion, ok bool) {
 		case r.CodingErr != "":
 			c.Error = fmt.Sprintf("node %s reports: %s", h.Node, r.CodingErr)
 		default:
-			// The text is only compared: it changes when the node advances.
+			// The mark is only compared, never shown. It joins the values that change when the node advances.
 			mark := fmt.Sprint(e.Coding.Stage, h.Node, r.Shards.Here, r.Whole > 0, r.Reason)
 			c.ProgressMarks = append(c.ProgressMarks, mark)
 			if reportsShardWork(Copy{h.Node, r}) {

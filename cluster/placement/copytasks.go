@@ -44,41 +44,42 @@ func CopyTasks(v View, settings Settings) (out []CopyTask) {
 }
 
 // copyTask describes the repair or drain of one volume. It returns false if the volume has all its copies and none is
-// being drained. explained has the values of CopyTask.Drained whose blocked tasks need no more details.
-func (p *planner) copyTask(vol *Volume, explained map[volume.NodeID]bool) (c CopyTask, ok bool) {
+// being drained. Detailed reasons are costly, so explained notes for whom a blocked task has given them already: for
+// the drain of a node, or under "" for the repairs.
+func (p *planner) copyTask(vol *Volume, explained map[volume.NodeID]bool) (task CopyTask, ok bool) {
 	e := vol.Entry
-	c = CopyTask{Volume: e.Volume}
-	staying := 0
+	task = CopyTask{Volume: e.Volume}
+	stayingCopies := 0
 	for _, h := range e.InSync {
 		switch {
 		case p.beingDrained(vol, h):
-			c.Drained = h.Node
+			task.Drained = h.Node
 		case !vol.isBad(h) && !p.isOverdue(h):
-			staying++
+			stayingCopies++
 		}
 	}
-	lacksCopies := staying < e.Copies()
-	if !lacksCopies && c.Drained == "" {
+	lacksCopies := stayingCopies < e.Copies()
+	if !lacksCopies && task.Drained == "" {
 		return CopyTask{}, false
 	}
-	c.Progress, c.Why = vol.progressOfCopies(), vol.whyShardsAreNotBuilt()
+	task.Progress, task.Why = vol.progressOfCopies(), vol.whyShardsAreNotBuilt()
 	if e.Coding != nil { // the progress of shards is not reported, and ConversionPlan counts those that no node can take
-		c.MayStall = c.Why == ""
-		return c, true
+		task.MayStall = task.Why == "" // so only a coding error shows that it is stuck
+		return task, true
 	}
-	detailed := !explained[c.Drained]
-	c.Blocked = p.whyNoDestination(vol, detailed)
+	detailed := !explained[task.Drained]
+	task.Blocked = p.whyNoDestination(vol, detailed)
 
-	mayReturn := func(h volume.Holder) bool { return !p.isAlive(h) && !p.isOverdue(h) }
+	isDownButAwaited := func(h volume.Holder) bool { return !p.isAlive(h) && !p.isOverdue(h) }
 	noCopyHasBegun := lacksCopies && !slices.ContainsFunc(e.Joining, p.isAlive)
 	waitsForItsTurn := noCopyHasBegun && slices.ContainsFunc(p.all, p.isBusy)
-	c.MayStall = waitsForItsTurn || slices.ContainsFunc(e.Joining, mayReturn)
+	task.MayStall = waitsForItsTurn || slices.ContainsFunc(e.Joining, isDownButAwaited)
 
-	if hasExplanation := c.Why != "" || c.MayStall || c.Blocked != ""; !hasExplanation {
+	if hasExplanation := task.Why != "" || task.MayStall || task.Blocked != ""; !hasExplanation {
 		waits := withoutNothingToDo(p.waitReasons(vol))
-		c.Why = cmp.Or(strings.Join(waits, "; "), "no new copy has begun")
+		task.Why = cmp.Or(strings.Join(waits, "; "), "no new copy has begun")
 	}
-	return c, true
+	return task, true
 }
 
 // progressOfCopies returns a number that changes whenever a joining copy of vol advances. It has no unit.
@@ -150,13 +151,13 @@ func (p *planner) rescueOf(vol *Volume) Rescue {
 	waitsForItsDisk := func(h volume.Holder) bool {
 		return p.isAlive(h) && vol.hasFailed(h) && !vol.isObsoleteCopy(vol.exactReport(h))
 	}
-	isAhead := func(c reportedCopy) bool { return c.report.Generation > vol.Entry.Generation }
-	best := p.bestPromotable(vol)
+	isNewerThanEntry := func(c reportedCopy) bool { return c.report.Generation > vol.Entry.Generation }
+	promotable := p.bestPromotable(vol)
 	return Rescue{
-		Promote: best,
-		Forget:  best == "" && p.whyNotForgettable(vol) == "",
+		Promote: promotable,
+		Forget:  promotable == "" && p.whyNotForgettable(vol) == "",
 		Failed:  slices.ContainsFunc(vol.Entry.InSync, waitsForItsDisk),
-		Recover: !vol.Entry.Unsure && slices.ContainsFunc(p.healthyStrays(vol), isAhead),
+		Recover: !vol.Entry.Unsure && slices.ContainsFunc(p.healthyStrays(vol), isNewerThanEntry),
 	}
 }
 

@@ -60,12 +60,12 @@ func (d *draft) hasAllCopiesLive() bool {
 // sync is known to be live, because that one has everything acknowledged. Otherwise all stay, and if the last copy has
 // failed, the volume becomes read-only. A bad joining copy is always removed.
 func (d *draft) dropBadCopies() {
-	drop := func(h volume.Holder) bool {
+	dropIfBad := func(h volume.Holder) bool {
 		if !d.vol.isBad(h) {
 			return false
 		}
 		d.addReason("the copy on node %s is %s", h.Node, d.vol.describeBad(h))
-		// The nodes in lostOn are preferred for the new copy. Where a copy has failed, the next may fail too.
+		// The nodes in lostOn are preferred for the new copy. One whose copy failed is left out: the next may fail too.
 		if r := d.vol.reportFrom(h.Node); r == nil || r.State != volume.CopyFailed {
 			d.lostOn = append(d.lostOn, h.Node)
 		}
@@ -73,12 +73,12 @@ func (d *draft) dropBadCopies() {
 	}
 	switch {
 	case slices.ContainsFunc(d.next.InSync, d.isKnownLive):
-		d.next.InSync = slices.DeleteFunc(d.next.InSync, drop)
+		d.next.InSync = slices.DeleteFunc(d.next.InSync, dropIfBad)
 	case d.next.State != volume.StateReadOnly && d.lastCopyFailed():
 		d.next.State = volume.StateReadOnly
 		d.addReason("its last copy has failed")
 	}
-	d.next.Joining = slices.DeleteFunc(d.next.Joining, drop)
+	d.next.Joining = slices.DeleteFunc(d.next.Joining, dropIfBad)
 }
 
 // lastCopyFailed reports whether the primary's copy has failed and no other is in sync.
@@ -192,24 +192,24 @@ func (d *draft) dropMovesToFullDisks() {
 // cancelOrphanedMoves lets a copy that was leaving stay, if the copy that was to replace it is gone. No other
 // destination is chosen, because none was planned, and it might be worse than the present place.
 func (d *draft) cancelOrphanedMoves() {
-	if isChangingReplication(&d.next) { // markMisplacedCopies decides then
+	if isChangingReplication(&d.next) { // markMisplacedCopies then decides which copies leave
 		return
 	}
-	missing := d.next.Spec.Placement.Copies()
+	missingCopies := d.next.Spec.Placement.Copies()
 	for _, h := range d.nextHolders() {
 		if !d.isOverdue(h) && !d.isLeavingNext(h) {
-			missing--
+			missingCopies--
 		}
 	}
-	cancel := func(h volume.Holder) bool {
-		if missing <= 0 || !d.canCancelMove(h) {
+	cancelIfNeeded := func(h volume.Holder) bool {
+		if missingCopies <= 0 || !d.canCancelMove(h) {
 			return false
 		}
 		d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
-		missing--
+		missingCopies--
 		return true
 	}
-	d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), cancel)
+	d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), cancelIfNeeded)
 }
 
 // canCancelMove reports whether the leaving copy h could stay in its place.
@@ -236,7 +236,8 @@ func (d *draft) addMissingCopies() {
 	}
 	for missing := d.next.Spec.Placement.Copies() - len(staying); missing > 0; missing-- {
 		if node, ok := d.rejoinFormerCopy(staying); ok {
-			staying, holders = append(staying, node), slices.Concat(holders, d.next.Joining)
+			staying = append(staying, node)
+			holders = slices.Concat(holders, d.next.Joining) // with the copy that has rejoined; duplicates do no harm
 			continue
 		}
 		node, ok := d.chooseNodeForCopy(staying, holders)
@@ -246,7 +247,7 @@ func (d *draft) addMissingCopies() {
 		if !ok {
 			return
 		}
-		replaced = d.dropOneJoining(replaced)
+		replaced = d.dropOneJoining(replaced) // the new copy takes the place of a useless joining one, if there is any
 		d.addReason("a new copy joins on node %s%s", node, d.replacementReason(replaced))
 		d.addJoining(volume.Holder{Node: node}, d.byID[node], d.vol.size())
 		staying = append(staying, node)
@@ -327,7 +328,8 @@ func (d *draft) whyReplaced(h volume.Holder) string {
 	return fmt.Sprintf("node %s has been down for %v", h.Node, d.awayFor(h).Round(time.Second))
 }
 
-// replacementReason says why a new copy replaces one that is still in the entry; "" if it replaces none.
+// replacementReason returns the end of the message on a new copy, with its colon: why that replaces a copy which is
+// still in the entry. It returns "" if it replaces none.
 func (d *draft) replacementReason(replaced []volume.Holder) string {
 	for _, h := range replaced {
 		if slices.Contains(d.next.InSync, h) || d.mayCatchUp(h) {
@@ -373,7 +375,7 @@ func (d *draft) hasDirToMoveTo(s *candidate) bool {
 // (these are set aside for it), then any that fits. Nodes that still hold a copy are excluded.
 func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Holder) (volume.NodeID, bool) {
 	if len(staying) < d.next.Spec.Placement.Copies() {
-		staying = d.wellPlaced(staying)
+		staying = d.wellPlaced(staying) // beside a misplaced copy, no further node would fit the placement
 	}
 	usable := func(s *candidate) bool {
 		return !d.isBusy(s) && d.mayBecomeHolder(s, holders) && d.fitsRebuild(s, d.vol.size())
@@ -422,26 +424,26 @@ func (d *draft) fitsBeside(others []volume.NodeID, node volume.NodeID) bool {
 	return !slices.Contains(others, node) && d.fitsPlacement(d.next.Spec.Placement, append(slices.Clip(others), node))
 }
 
-// removeSurplusCopies removes surplus copies once enough copies that stay are live and in sync. It first removes those
-// that count as lost, are leaving or still join. Then it removes live ones, from the last, as far as the rest fits the
-// placement. It keeps a copy that may have bytes which no other has. It also keeps the primary: a leaving primary hands
-// over by itself first, so that no write is interrupted.
+// removeSurplusCopies removes the copies beyond those that the placement asks for, once enough copies that stay are
+// live and in sync. The unwanted ones go first, then live ones. The primary always stays: a leaving primary hands over
+// by itself first, so that no write is interrupted.
 func (d *draft) removeSurplusCopies() {
-	want := d.next.Spec.Placement.Copies()
-	staying := 0
+	wantedCopies := d.next.Spec.Placement.Copies()
+	stayingCopies := 0
 	for _, h := range d.next.InSync {
 		if d.isLive(h) && !d.isLeavingNext(h) {
-			staying++
+			stayingCopies++
 		}
 	}
-	if staying < want || len(d.next.InSync)+len(d.next.Joining) <= want {
+	if stayingCopies < wantedCopies || len(d.next.InSync)+len(d.next.Joining) <= wantedCopies {
 		return
 	}
 	d.removeUnwantedCopies()
-	d.removeLiveCopies(staying - want)
+	d.removeLiveCopies(stayingCopies - wantedCopies)
 }
 
-// removeUnwantedCopies removes the copies that count as lost, are leaving or still join.
+// removeUnwantedCopies removes the copies that count as lost, are leaving or still join. It spares the primary, a copy
+// that may have bytes which no other has, and a joining copy that is to replace a misplaced one.
 func (d *draft) removeUnwantedCopies() {
 	remove := func(h volume.Holder) bool {
 		switch {
@@ -460,7 +462,8 @@ func (d *draft) removeUnwantedCopies() {
 	d.next.Joining = slices.DeleteFunc(d.next.Joining, remove)
 }
 
-// removeLiveCopies removes up to surplus live copies in sync, from the last.
+// removeLiveCopies removes up to surplus live copies in sync, from the last, as far as the rest fits the placement. It
+// spares the primary, and a copy that may have bytes which no other has.
 func (d *draft) removeLiveCopies(surplus int) {
 	for i := len(d.next.InSync) - 1; i >= 0 && surplus > 0; i-- {
 		h := d.next.InSync[i]
@@ -481,8 +484,8 @@ func (d *draft) mendsPlacement(h volume.Holder) bool {
 	return d.isAlive(h) && len(fit) < p.Copies() && d.fitsPlacement(p, append(fit, h.Node))
 }
 
-// updateSpaceState closes a volume to new ids when it has reached its limit, and for as long
-// as the disk of a copy has no space. It opens the volume again when there is space.
+// updateSpaceState closes a volume to new ids when it has reached its limit, and for as long as the disk of a copy has
+// no space. It opens the volume again when there is space, or a compaction has shrunk it.
 func (d *draft) updateSpaceState() {
 	switch space := d.spaceForNewFiles(d.vol); {
 	case d.next.State == volume.StateOpen && space == spaceLacking:

@@ -344,21 +344,21 @@ func OutstandingRepairs(v View, settings Settings) (w cluster.ViewWork) {
 // copiesToRebuild returns how many copies a plain volume lacks, and the bytes that these have yet to get.
 func (p *planner) copiesToRebuild(vol *Volume) (copies int, bytes int64) {
 	e := vol.Entry
-	need := e.Spec.Placement.Copies()
+	uncovered := e.Spec.Placement.Copies() // less the good copies in sync, and then the joining ones
 	for _, h := range e.InSync {
 		if !vol.isBad(h) && !p.isOverdue(h) && !p.beingDrained(vol, h) {
-			need--
+			uncovered--
 		}
 	}
 	for _, h := range e.Joining {
-		if need <= 0 || p.isOverdue(h) {
+		if uncovered <= 0 || p.isOverdue(h) {
 			continue
 		}
-		need--
+		uncovered--
 		copies++
 		bytes += vol.bytesToCatchUp(h)
 	}
-	notBegun := max(need, 0)
+	notBegun := max(uncovered, 0)
 	return copies + notBegun, bytes + int64(notBegun)*vol.size()
 }
 
@@ -424,41 +424,41 @@ func DrainProgress(v View, settings Settings, drains []catalog.Drain) (out []clu
 	return out
 }
 
-// drainProgress counts what is left on the node or directory that w drains: copies to move,
-// copies to drop, and foreign volumes. The drain is done when no copy of ours is left.
-func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
-	d := cluster.ViewDrain{Node: w.Node, Dir: w.Dir}
-	inDrain := func(r *volume.CopyReport) bool { return w.Dir == "" || r.Dir == w.Dir }
+// drainProgress counts what is left on the drained node or directory: copies to move, copies to drop, and foreign
+// volumes. The drain is done when no copy of ours is left.
+func (p *planner) drainProgress(v View, drain catalog.Drain) cluster.ViewDrain {
+	progress := cluster.ViewDrain{Node: drain.Node, Dir: drain.Dir}
+	inDrain := func(r *volume.CopyReport) bool { return drain.Dir == "" || r.Dir == drain.Dir }
 	for vol := range v.eachVolume {
-		h, holds := vol.holderAt(Location{Node: w.Node, Dir: w.Dir})
+		h, holds := vol.holderAt(Location{Node: drain.Node, Dir: drain.Dir})
 		if !holds {
 			continue
 		}
-		d.Work.Copies++
-		d.Work.Bytes += vol.expectedBytes(h)
-		detailed := d.Why == "" // only the first reason is shown
+		progress.Work.Copies++
+		progress.Work.Bytes += vol.expectedBytes(h)
+		detailed := progress.Why == "" // only the first reason is shown
 		if why := p.whyNoDestination(vol, detailed); why != "" {
-			d.Stuck++
-			if d.Why == "" {
-				d.Volume, d.Why = vol.Entry.Volume, fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why)
+			progress.Stuck++
+			if progress.Why == "" {
+				progress.Volume, progress.Why = vol.Entry.Volume, fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why)
 			}
 		}
 	}
 	for _, s := range v.Strays {
 		switch {
-		case s.Node != w.Node || !inDrain(s.Report):
+		case s.Node != drain.Node || !inDrain(s.Report): // it lies elsewhere
 		case p.shardsAwaitAdoption(v, s): // it is set aside once the adopted volume has all its copies
-			d.Work.Copies++
-			d.Work.Bytes += s.Report.Shards.Length * int64(bits.OnesCount32(s.Report.Shards.Here))
+			progress.Work.Copies++
+			progress.Work.Bytes += s.Report.Shards.Length * int64(bits.OnesCount32(s.Report.Shards.Here))
 		case s.Report.IsForeign():
-			d.Foreign++
+			progress.Foreign++
 		default:
-			d.Dropping++
+			progress.Dropping++
 		}
 	}
-	d.Work.Seconds = cluster.UnknownSeconds
-	d.Done = d.Work.Copies == 0 && d.Dropping == 0 && p.drainStateKnown(w)
-	return d
+	progress.Work.Seconds = cluster.UnknownSeconds
+	progress.Done = progress.Work.Copies == 0 && progress.Dropping == 0 && p.drainStateKnown(drain)
+	return progress
 }
 
 // holderAt returns the copy of vol on a node or in one of its directories, and false if there is none. A copy whose

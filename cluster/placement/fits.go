@@ -37,41 +37,43 @@ func roomBeside(d volume.DiskReport, volumeSize int64) int64 {
 	return roomAboveMinimum(d) - 2*oneVolume
 }
 
-// roomFor returns the size of the largest further copy that s takes. The copy must fit in one directory, and with the
-// copies that are on their way it must fit in all together. See roomBeside for volumeSize.
+// roomFor returns the size in bytes of the largest further copy that s takes. The copy must fit in one directory, and
+// with the copies that are on their way it must fit in all together. Unless volumeSize is noUploads, each directory
+// keeps the room for two more volumes of that size; see roomBeside.
 func (s *candidate) roomFor(disk volume.DiskType, volumeSize int64) int64 {
-	var largest, total int64
-	var devices []string
+	var largestRoom, totalRoom int64
+	var countedDevices []string
 	for _, d := range s.Disks {
 		if d.Disk != disk || !s.dirTakesData(d) {
 			continue
 		}
-		if isCounted := d.Device != "" && slices.Contains(devices, d.Device); isCounted {
-			continue
+		if isCounted := d.Device != "" && slices.Contains(countedDevices, d.Device); isCounted {
+			continue // the directories of one device share its room
 		}
-		devices = append(devices, d.Device)
+		countedDevices = append(countedDevices, d.Device)
 		room := max(roomBeside(d, volumeSize), 0)
-		largest, total = max(largest, room), total+room
+		largestRoom, totalRoom = max(largestRoom, room), totalRoom+room
 	}
-	return min(largest, total-s.incoming)
+	return min(largestRoom, totalRoom-s.incoming)
 }
 
-// fitsRebuild reports whether s has room for n more bytes of the volume. Normally room for uploads must be left. Even a
-// rebuild that may fill the disk leaves the room to put a volume into shards, by which a full store frees itself.
-func (d *draft) fitsRebuild(s *candidate, n int64) bool {
-	size, disk := d.vol.size(), d.diskTypeOf(s, &d.next)
+// fitsRebuild reports whether s has room for so many more bytes of the volume. Normally room for uploads must be left.
+// An urgent rebuild may take that room (see mayFillDisks). But if the volume is of a kind that goes into shards, even
+// that leaves half a volume free: shards are how a full store frees itself, and they need room first.
+func (d *draft) fitsRebuild(s *candidate, bytes int64) bool {
+	volumeBytes, disk := d.vol.size(), d.diskTypeOf(s, &d.next)
 	goesIntoShards := d.settings.putsIntoShards(d.next.Spec)
 	if d.mayFillDisks() {
 		if goesIntoShards {
-			forShards := size / 2
-			n += forShards
+			roomForShards := volumeBytes / 2
+			bytes += roomForShards
 		}
-		return s.roomFor(disk, noUploads) >= n
+		return s.roomFor(disk, noUploads) >= bytes
 	}
 	if isDueForShards := goesIntoShards && d.next.Coding == nil && d.next.State == volume.StateFull; isDueForShards {
-		n /= 4 // of this copy, only a shard will stay
+		bytes /= 4 // an estimate of the shards that will be left of this copy
 	}
-	return s.roomFor(disk, size) >= n
+	return s.roomFor(disk, volumeBytes) >= bytes
 }
 
 // mayFillDisks reports whether a new copy of the volume matters more than room for uploads. That is so if the volume

@@ -53,7 +53,7 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 				"node %s has a copy that is newer than the masters' decisions; weedd recover makes it usable", s.Node)
 		}
 	}
-	if p.tooFewShards(vol, copies) {
+	if p.tooFewShards(vol, copies) { // the volume cannot be read from these copies, even if they are healthy
 		return ""
 	}
 	return p.describeUsableCopy(vol, copies)
@@ -120,8 +120,8 @@ func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 	if slices.ContainsFunc(vol.Entry.InSync, notHeardYet) {
 		return false
 	}
-	var encoding volume.Shards
-	here := uint32(0)
+	var encoding volume.Shards // of any copy with shards, to tell how many a read needs
+	liveShards := uint32(0)    // a bit for each shard
 	for _, c := range copies {
 		r := c.Report
 		isGone := r.State == volume.CopyLost || !p.isNodeAlive(c.Node)
@@ -130,13 +130,13 @@ func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 		}
 		if onlyShards := !hasPrefix(r); onlyShards {
 			encoding = r.Shards
-			here |= r.Shards.Here
+			liveShards |= r.Shards.Here
 		} else if !vol.predatesShards(r) {
 			return false // this copy is whole, and recent enough to rebuild the shards from
 		}
 	}
 	foundShards := encoding.Data > 0
-	return foundShards && !encoding.Enough(here)
+	return foundShards && !encoding.Enough(liveShards)
 }
 
 // predatesShards reports whether a copy is from before the bytes that the shards encode were complete, as
@@ -157,13 +157,14 @@ func (p *planner) describeLoss(vol *Volume) string {
 	for _, h := range vol.Entry.InSync {
 		copies = append(copies, fmt.Sprintf("the copy on node %s (%s)", h.Node, p.describeCopy(vol, h)))
 	}
-	had := "its contents are unknown"
-	var last volume.CopyReport
+	contents := "its contents are unknown"
+	var longest volume.CopyReport
 	for _, c := range vol.Copies {
-		if c.Report.Size > last.Size {
-			last = *c.Report
-			had = fmt.Sprintf("at the last report it had %s, %d bytes", volume.Count(last.Files-last.Deleted, "file"), last.Size)
+		if c.Report.Size > longest.Size {
+			longest = *c.Report
+			contents = fmt.Sprintf("at the last report it had %s, %d bytes",
+				volume.Count(longest.Files-longest.Deleted, "file"), longest.Size)
 		}
 	}
-	return fmt.Sprintf("all its data is abandoned, including %s; %s", strings.Join(copies, " and "), had)
+	return fmt.Sprintf("all its data is abandoned, including %s; %s", strings.Join(copies, " and "), contents)
 }

@@ -8,8 +8,9 @@ import (
 )
 
 // grantYieldToLonger answers a primary which has found that the copy req.Successor has more data (rule R25). If that
-// copy is live, it becomes the primary. If it is down and worth waiting for, the request fails. If it is not worth
-// waiting for, renew is true: the old primary continues in a new epoch.
+// copy is live, it becomes the primary. Otherwise the request fails, so that the primary waits, if the copy may return
+// and either has committed records that the primary lacks, or has only just gone down. In all other cases renew is
+// true: the old primary continues in a new epoch.
 func (d *draft) grantYieldToLonger(req volume.Request) (renew bool, err error) {
 	longer := req.Successor
 	if longer == req.From || !slices.Contains(d.next.InSync, longer) {
@@ -19,15 +20,15 @@ func (d *draft) grantYieldToLonger(req volume.Request) (renew bool, err error) {
 	lacksCommitted := req.Proven // the old primary lacks records that clients were promised
 	if d.isLive(longer) {
 		d.next.Primary = longer.Node
-		if lacksCommitted {
+		if lacksCommitted { // so it is no longer in sync, and has to catch up
 			d.next.InSync = slices.DeleteFunc(d.next.InSync, func(h volume.Holder) bool { return h == req.From })
 			d.moveToJoining(req.From)
 		}
 		return false, nil
 	}
 	mayReturn := !d.vol.isBad(longer) && !d.isOverdue(longer)
-	hasJustLeft := d.awayFor(longer) <= d.settings.NewTimeout
-	if isWorthWaiting := lacksCommitted || hasJustLeft; mayReturn && isWorthWaiting {
+	hasJustGoneDown := d.awayFor(longer) <= d.settings.NewTimeout
+	if isWorthWaiting := lacksCommitted || hasJustGoneDown; mayReturn && isWorthWaiting {
 		return false, fmt.Errorf("%w: volume %d: node %s has more of it, and appears to be down",
 			volume.ErrUnavailable, d.next.Volume, longer.Node)
 	}

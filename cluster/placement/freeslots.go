@@ -58,10 +58,10 @@ func (vol *Volume) closedAsEmpty() bool {
 	return e.State == volume.StateExpired && (e.Spec.TTL.IsZero() || vol.isEmptyCopy(h))
 }
 
-// emptyTransition says what follows for a volume that FreeSlots has closed. The volume is
-// deleted once every copy reports that it is empty in the epoch that accepts no writes. Earlier
-// reports prove nothing, because a write may have followed them. Without that proof it is put
-// back into use.
+// emptyTransition says what follows for a volume that FreeSlots has closed. The volume is deleted (remove) once every
+// copy reports that it is empty in the epoch that accepts no writes. Earlier reports prove nothing, because a write may
+// have followed them. While that proof may still come, the state stays and why is "". After that the volume is put back
+// into use, in the state next.
 func (vol *Volume) emptyTransition() (next volume.State, remove bool, why string) {
 	e := vol.Entry
 	isOfThisEpoch := func(c Copy) bool { return c.Report.Epoch == e.Epoch }
@@ -84,28 +84,29 @@ func (vol *Volume) emptyTransition() (next volume.State, remove bool, why string
 // if enough slots are about to be free, and false if empty volumes would not help. now is
 // the masters' time.
 func FreeSlots(v View, req GrowRequest, now time.Time) (steps []Step, helps bool) {
-	load := candidatesAfterDeletes(v)
-	if _, err := load.chooseNodes(req); err == nil {
+	actual := candidatesAfterDeletes(v)
+	if _, err := actual.chooseNodes(req); err == nil {
 		return nil, true
 	}
-	// The nodes are chosen as if all empty volumes were gone. Then only those are closed that are in the way.
+	// The nodes are chosen on a second count, as if all empty volumes were gone. Then only the volumes whose slots these
+	// nodes need are closed, and each is taken off the actual count.
 	withoutEmpty := candidatesAfterDeletes(v)
 	deletable := withoutEmpty.deletableEmptyVolumes(v, now)
 	for _, vol := range deletable {
 		withoutEmpty.releaseSlots(vol)
 	}
-	nodes, err := withoutEmpty.chooseNodes(req)
+	chosenNodes, err := withoutEmpty.chooseNodes(req)
 	if err != nil {
 		return nil, false
 	}
 	freesNeededSlot := func(c Copy) bool {
-		s := load.byID[c.Node]
-		needsSlot := slices.Contains(nodes, c.Node) && !s.hasFreeSlot(req.Spec.Disk)
+		s := actual.byID[c.Node]
+		needsSlot := slices.Contains(chosenNodes, c.Node) && !s.hasFreeSlot(req.Spec.Disk)
 		return needsSlot && c.Report.Spec.Disk == req.Spec.Disk && s.dirUsable(c.Report.Dir)
 	}
 	for _, vol := range deletable {
 		if slices.ContainsFunc(vol.Copies, freesNeededSlot) {
-			load.releaseSlots(vol)
+			actual.releaseSlots(vol)
 			steps = append(steps, closeEmptyStep(vol, req.Spec.Collection))
 		}
 	}

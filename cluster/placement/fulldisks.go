@@ -31,28 +31,28 @@ func (d *disk) missingBytes() int64 {
 	return max(deficit, untilItShrinks, 0)
 }
 
-// pickForSpace picks the copy whose move off a full disk leaves the most space on both disks. It returns nil
-// unless the other disk can take all that has to leave.
+// pickForSpace picks a copy to move off a full disk. It takes the one after whose move the tighter of the two disks has
+// the most space. It returns nil unless the target can take all that has to leave, and enough copies may move there.
 func (b *balancer) pickForSpace(from, to *disk) (best *movableCopy) {
-	missing := from.missingBytes()
-	if from.fs == to.fs || to.spareWith(0) <= missing || b.isBarred(from, to.node) {
+	bytesToLeave := from.missingBytes()
+	if from.fs == to.fs || to.spareWith(0) <= bytesToLeave || b.isBarred(from, to.node) {
 		return nil
 	}
 	var bestSpare, movableBytes int64
 	copies := from.largestFirst()
 	for i := range copies {
 		c := &copies[i]
-		left := to.spareWith(c.size+c.indexBytes) - b.forRepairs[to.node] // on the target, after the move
+		left := to.spareWith(c.size+c.indexBytes) - b.forRepairs[to.node] // spare bytes on the target, after the move
 		if c.moved || left <= 0 || !b.mayHoldInstead(to.node, c) {
 			continue
 		}
 		movableBytes += c.size
-		leftOnSource := c.size - missing
-		if spare := min(leftOnSource, left); best == nil || spare > bestSpare {
+		spareOnSource := c.size - bytesToLeave // negative if further copies have to follow
+		if spare := min(spareOnSource, left); best == nil || spare > bestSpare {
 			best, bestSpare = c, spare
 		}
 	}
-	if movableBytes < missing {
+	if movableBytes < bytesToLeave {
 		return nil
 	}
 	return best

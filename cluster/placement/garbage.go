@@ -47,7 +47,7 @@ type fileSystemUse struct {
 // them. That is limit at most.
 func measureFileSystems(v View, limit int64) (disks map[string]*fileSystemUse, volumeLimit int64) {
 	disks = map[string]*fileSystemUse{}
-	at := map[Location]*fileSystemUse{}
+	byDir := map[Location]*fileSystemUse{}
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
 			isKnown := n.Ready && d.AllB > 0 && !d.Missing
@@ -58,14 +58,14 @@ func measureFileSystems(v View, limit int64) (disks map[string]*fileSystemUse, v
 			name := fileSystemOf(n.ID, d)
 			room := max(roomBeside(d, minimalUploads), 0)
 			use := &fileSystemUse{all: int64(d.AllB), used: int64(d.AllB) - int64(d.FreeB), room: room}
-			disks[name] = cmp.Or(disks[name], use)
-			at[Location{Node: n.ID, Dir: d.Dir}] = disks[name]
+			disks[name] = cmp.Or(disks[name], use) // directories may share a file system; the first report counts
+			byDir[Location{Node: n.ID, Dir: d.Dir}] = disks[name]
 			limit = d.VolumeLimit(limit)
 		}
 	}
 	for vol := range v.eachVolume {
 		for _, c := range vol.Copies {
-			if fs := at[Location{Node: c.Node, Dir: c.Report.Dir}]; fs != nil {
+			if fs := byDir[Location{Node: c.Node, Dir: c.Report.Dir}]; fs != nil {
 				fs.stored += c.Report.OnDisk()
 			}
 		}
@@ -111,21 +111,22 @@ func (fs *fileSystemUse) isSharedWithOthers() bool {
 	return ofOtherPrograms >= fs.all/4
 }
 
-// IsDue reports whether vol has enough garbage to be compacted.
+// IsDue reports whether vol has enough garbage to be compacted. That takes a share of r.Threshold, but may take more
+// for a volume in shards, and for a large volume while the disks have room to spare (see At).
 func (r GarbageRule) IsDue(vol *Volume) bool {
-	from := r.Threshold
+	neededShare := r.Threshold
 	switch {
-	case from == 0:
+	case neededShare == 0: // automatic compaction is off
 		return false
-	case vol.Entry.Coding != nil && r.MayWait:
-		from = max(from, minShardGarbage)
+	case vol.Entry.Coding != nil && r.MayWait: // the threshold is the default, not an operator's
+		neededShare = max(neededShare, minShardGarbage)
 	case vol.Entry.Coding != nil:
-		from = max(from, shardGarbageThreshold)
+		neededShare = max(neededShare, shardGarbageThreshold)
 	}
 	if vol.size() >= r.largeFrom { // patience moves the share towards patientThreshold
-		from += r.patience * (patientThreshold - from)
+		neededShare += r.patience * (patientThreshold - neededShare)
 	}
-	return vol.GarbageShare() >= from
+	return vol.GarbageShare() >= neededShare
 }
 
 // growsByRewrite reports whether the whole copies of the live files of vol take more space than its shards.

@@ -85,7 +85,8 @@ func restingDemands(v View) map[volume.Spec]*demand {
 }
 
 // countDemand adds a volume that is not at rest to d, the counts by which the leader decides whether its spec needs
-// more volumes. complete means writable, with all its copies.
+// more volumes. A volume is complete if it is writable and has all its copies, and degraded if it is open but not
+// complete.
 func (c *candidates) countDemand(d *demand, vol *Volume, settings Settings) {
 	e := vol.Entry
 	if r := vol.reportFrom(e.Primary); r != nil {
@@ -156,15 +157,17 @@ func (d demand) needsCompleteVolume(isSmall bool) bool {
 }
 
 // volumesToCreate returns how many volumes of spec to create ahead of need, given the counts d of those it has. Once
-// fewer than the minimum are left, it fills up to the target, as far as free slots allow.
+// fewer than the minimum are left, it fills up to the target, as far as free slots allow. If there are enough but none
+// has all its copies, it may add one. While nodes are down, so that a new volume would lack copies too, it creates one
+// only if the spec has no other.
 func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settings) int {
 	minimum, target := c.wantedVolumes(spec, d, settings)
 	hasSpareSpace := func(s *candidate) bool { return s.hasSpareSpace(spec.Disk) }
 	if d.nearlyFull > 0 && c.findFullLayout(GrowRequest{Spec: spec}, hasSpareSpace) != nil {
 		d.complete -= d.nearlyFull // volumes on nearly full disks do not count while other nodes have space
 	}
-	have := d.complete + d.degraded + d.creating
-	if have >= minimum && !d.needsCompleteVolume(c.holdsLittle(d, settings)) {
+	expectedVolumes := d.complete + d.degraded + d.creating // that have all their copies, or will have
+	if expectedVolumes >= minimum && !d.needsCompleteVolume(c.holdsLittle(d, settings)) {
 		return 0
 	}
 	nodes, err := c.chooseNodes(GrowRequest{Spec: spec})
@@ -172,18 +175,19 @@ func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settin
 	switch {
 	case err != nil:
 		return 0
-	case wouldLackCopies && d.writable+have > 0:
+	case wouldLackCopies && d.writable+expectedVolumes > 0:
 		return 0
 	case wouldLackCopies: // that is better than no volume at all
 		return 1
-	case have < minimum:
-		return min(target-have, c.affordableVolumes(spec))
+	case expectedVolumes < minimum:
+		return min(target-expectedVolumes, c.affordableVolumes(spec))
 	}
 	return 1 // there are enough, but none has all its copies
 }
 
 // wantedVolumes returns how many writable volumes spec should have: with fewer than minimum, it fills up to target.
-// A spec that holds little has a lower target.
+// Normally the minimum is half the target. A spec that holds few bytes has a lower target. Once it has that many open
+// volumes its minimum is 1; until then the minimum is the target.
 func (c *candidates) wantedVolumes(spec volume.Spec, d demand, settings Settings) (minimum, target int) {
 	target = settings.writableTarget(spec)
 	if !c.holdsLittle(d, settings) {
@@ -207,10 +211,10 @@ const smallSpecDivisor = 256
 // fewFiles is how many files a spec may have before it gets more than one volume.
 const fewFiles = 10
 
-// initialVolumeCount returns how many volumes a spec should have while it holds little, as most of a thousand
-// collections do. A spec with few files has one. Beyond that it has just enough that, whichever node is lost,
-// some volume has no copy there and stays writable. It keeps one while a node is awaited or has not reported,
-// because the volumes could not be spread over all nodes then.
+// initialVolumeCount returns how many volumes a spec should have while it holds little, as most collections do where
+// there are very many. A spec with few files has one. Beyond that it has just enough that, whichever node is lost, some
+// volume has no copy there and stays writable. It keeps one while a node is awaited or has not reported, because the
+// volumes could not be spread over all nodes then.
 func (c *candidates) initialVolumeCount(spec volume.Spec, files uint64, settings Settings) int {
 	if files < fewFiles {
 		return 1
@@ -225,11 +229,11 @@ func (c *candidates) initialVolumeCount(spec volume.Spec, files uint64, settings
 			nodes++
 		}
 	}
-	if nodes <= copies {
+	if nodes <= copies { // every volume is on every node, so more would not help
 		return 1
 	}
-	leftOut := nodes - copies // by each volume; together they must leave out every node
-	return divideUp(nodes, leftOut)
+	nodesLeftOut := nodes - copies // by each volume; together they must leave out every node
+	return divideUp(nodes, nodesLeftOut)
 }
 
 // affordableVolumes returns how many volumes of spec fit into half of the free slots, at least 1.

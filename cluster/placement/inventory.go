@@ -16,7 +16,7 @@ func InventoryOf(nodes []Node, vol *Volume) (cluster.InventoryVolume, bool) {
 		return cluster.InventoryVolume{}, false
 	}
 	out := cluster.InventoryVolume{Entry: *e, Readers: readersOf(nodes, vol), Marked: vol.isMarked()}
-	for _, h := range e.InSync {
+	for _, h := range e.InSync { // the sizes come from the primary, or else from the first copy that reports any
 		r := vol.reportFor(h)
 		if r == nil || r.Size <= 0 {
 			continue

@@ -27,11 +27,11 @@ func LeftOvers(v View, settings Settings) (out []LeftOver) {
 		return nil
 	}
 	volumes := v.volumesByID()
-	// so that a node that is only busy with other copies counts as a place for one more
+	// The limit is lifted so that a node which is only busy with other copies still counts as a place for one more.
 	settings.RepairCopies = math.MaxInt
 	p := newPlanner(v, settings)
 	for _, s := range v.Strays {
-		vol := cmp.Or(volumes[s.Report.Volume], &Volume{}) // perhaps without an entry
+		vol := cmp.Or(volumes[s.Report.Volume], &Volume{}) // its Entry is nil if the catalog has no such volume
 		if why := whyLeftOver(s, vol.Entry); why != "" {
 			l := LeftOver{Stray: s, Path: s.Path(), Why: why}
 			if s.Report.IsForeign() && !s.Deleted && belongsTo(s, vol.Entry) {

@@ -41,30 +41,33 @@ type RoomWork struct {
 // IsComing reports whether the work is about to free room.
 func (w RoomWork) IsComing() bool { return len(w.Running) > 0 || w.Codes || w.rewrites }
 
-// PlanRoom finds the work that frees room. It also closes open volumes if there are too many, or nothing else frees
-// room. deletedBytes returns the size of the deleted objects, which are about to become garbage of their volumes.
+// PlanRoom finds the work that frees room on disks that are short of it, and says how many bytes of uploads fit
+// meanwhile. It also closes open volumes, which then go into shards, if there are too many or nothing else frees room.
+// deletedBytes returns the size of the deleted objects, which are about to become garbage of their volumes.
 func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() int64) RoomWork {
 	p := newPlanner(v, settings)
-	w, example, hasGarbage := p.findRoomWork(code)
-	for _, open := range p.openByKind(v, code) {
-		closed := p.closeSurplus(open, code)
-		nothingFreesRoom := len(closed) == 0 && !w.IsComing() && !hasGarbage
+	work, example, hasGarbage := p.findRoomWork(code)
+	for _, openOfSpec := range p.openByKind(v, code) {
+		closed := p.closeSurplus(openOfSpec, code)
+		nothingFreesRoom := len(closed) == 0 && !work.IsComing() && !hasGarbage
 		if nothingFreesRoom {
-			closed = p.closeForRoom(open, code, deletedBytes)
-			w.Codes, example = len(closed) > 0, open[0]
+			closed = p.closeForRoom(openOfSpec, code, deletedBytes)
+			work.Codes = len(closed) > 0 // a closed volume is about to go into shards
+			example = openOfSpec[0]
 		}
-		w.Close = append(w.Close, closed...)
+		work.Close = append(work.Close, closed...)
 	}
-	if w.IsComing() {
-		spec := example.Entry.Spec
+	if work.IsComing() {
+		spec := example.Entry.Spec // the room depends on the spec, so one volume of the work stands for all
 		room := p.uploadRoomFor(spec)
-		w.UploadRoom, w.Disk, w.IsTight = room.bytes, spec.Disk, room.isTight()
+		work.UploadRoom, work.Disk, work.IsTight = room.bytes, spec.Disk, room.isTight()
 	}
-	return w
+	return work
 }
 
-// findRoomWork finds the compactions and encodings on pressed disks that are running or due. example is the first
-// volume that it has found. hasGarbage says that some volume will be worth a rewrite before the store is full.
+// findRoomWork finds the compactions and encodings that are running or due on disks that are short of room (pressed).
+// example is the first volume that it has found; nil for none. hasGarbage says that some volume in shards will be worth
+// recoding, which is a rewrite and then new shards, before the store is full.
 func (p *planner) findRoomWork(code CodeSettings) (w RoomWork, example *Volume, hasGarbage bool) {
 	isCompacting := func(r *volume.CopyReport) bool { return r.Compacting }
 	for vol := range p.view.eachVolume {
@@ -81,7 +84,7 @@ func (p *planner) findRoomWork(code CodeSettings) (w RoomWork, example *Volume, 
 			w.Lenders = append(w.Lenders, p.lendersTo(vol)...)
 		case !w.Codes && p.isQueuedForShards(vol, code): // the check is costly, and one such volume is enough
 			w.Codes = true
-		case !w.rewrites && p.mayRecode(vol, code) && p.canRecode(vol):
+		case !w.rewrites && p.mayRecode(vol, code) && p.canRecode(vol): // here too, one that is due is enough
 			hasGarbage = true
 			w.rewrites = p.isWorthRecoding(vol, code)
 		default:
@@ -171,16 +174,17 @@ func (p *planner) mayRecode(vol *Volume, code CodeSettings) bool {
 }
 
 // isWorthRecoding reports whether the store is so short of room that vol is to be rewritten and put into shards again.
+// With almost no room left (the brim), less garbage is enough.
 func (p *planner) isWorthRecoding(vol *Volume, code CodeSettings) bool {
 	if !p.mayRecode(vol, code) || !p.isPressed(vol) {
 		return false
 	}
 	room := p.uploadRoomFor(vol.Entry.Spec)
-	enough := code.Garbage.shareWhenTight()
+	neededShare := code.Garbage.shareWhenTight()
 	if room.volumes < brimBelow {
-		enough = code.Garbage.shareAtBrim()
+		neededShare = code.Garbage.shareAtBrim()
 	}
-	return room.isTight() && vol.GarbageShare() >= enough
+	return room.isTight() && vol.GarbageShare() >= neededShare
 }
 
 // canRecode reports whether the rewrite of vol can begin once other work has ended.
@@ -203,9 +207,10 @@ func (p *planner) leavesRoomForShards(vol *Volume, copies []volume.Holder) bool 
 	return true
 }
 
-// rewriteGain returns how many bytes uploads may take for the running compaction of vol. It is 0 unless the store is
-// tight, and vol is rewritten from its shards into copies that take more room. The gain is the garbage of vol, times
-// the room for uploads in volumes, but at least half of it. So disks that lack the room for one volume regain it.
+// rewriteGain returns how many bytes uploads may take while the running compaction of vol frees its garbage. It is 0,
+// which sets no such limit, unless the store is tight and vol is rewritten from its shards into copies that take more
+// room. If each disk has less room than one volume, uploads get only that fraction of the garbage, but at least half,
+// so that the disks regain the room. With more room, uploads get more in proportion.
 func (p *planner) rewriteGain(vol *Volume) int64 {
 	room := p.uploadRoomFor(vol.Entry.Spec)
 	grows := vol.Entry.Coding != nil && vol.growsByRewrite()
@@ -245,7 +250,8 @@ func (p *planner) openByKind(v View, code CodeSettings) (lists [][]*Volume) {
 	return lists
 }
 
-// closeSurplus closes the largest of the open volumes of one spec, until no more than maxOpen are left.
+// closeSurplus closes open volumes of one spec, the largest first, until no more are left than allowedOpen permits. It
+// skips those that are not worth closing. open is sorted by falling size.
 func (p *planner) closeSurplus(open []*Volume, code CodeSettings) (steps []Step) {
 	allowed := p.settings.allowedOpen(open[0].Entry.Spec)
 	for _, vol := range open {
@@ -258,16 +264,16 @@ func (p *planner) closeSurplus(open []*Volume, code CodeSettings) (steps []Step)
 
 func (s Settings) allowedOpen(spec volume.Spec) int { return max(maxOpen, s.writableTarget(spec)) }
 
-// closeForRoom closes at most one of the open volumes of a spec, so that it goes into shards. It takes the first, and
-// so the largest, that is larger than the room which each disk has left. Closing volumes sooner would leave many small
-// ones. For the same reason it closes none while deleted objects are about to free much room.
+// closeForRoom closes at most one of the open volumes of a spec, so that it goes into shards and frees room. open is
+// sorted by falling size. A volume is closed only once it is larger than the room that each disk has left, and not
+// while deleted objects are about to free much room. Closing volumes sooner would leave many small ones.
 func (p *planner) closeForRoom(open []*Volume, code CodeSettings, deletedBytes func() int64) []Step {
 	for _, vol := range open {
 		if !p.exceedsRoom(vol) || !p.isWorthClosing(vol, code) {
 			continue
 		}
-		roomLeft, smallVolume := p.uploadRoomFor(vol.Entry.Spec).bytes, p.sizeLimit(vol)/smallVolumeDivisor
-		if deletedBytes() > max(roomLeft, smallVolume) {
+		uploadBytes, smallVolumeBytes := p.uploadRoomFor(vol.Entry.Spec).bytes, p.sizeLimit(vol)/smallVolumeDivisor
+		if deletedBytes() > max(uploadBytes, smallVolumeBytes) {
 			return nil
 		}
 		return []Step{p.closingStep(vol, "the disks are nearly full")}
@@ -305,8 +311,9 @@ func (p *planner) closingStep(vol *Volume, why string) Step {
 	return s
 }
 
-// goesIntoShardsInstead reports whether a compacted volume stays closed, because it is worth putting into shards as it
-// is. That is so if enough volumes like it are open. A tight store has room for only a few large ones.
+// goesIntoShardsInstead reports whether a compacted volume stays closed and goes into shards as it is, instead of
+// opening again. That is so if the disks lack the room to keep it open, or enough volumes of its spec are open. For a
+// large volume in a store that is short of room (tight), fewer are enough.
 func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
 	spec := vol.Entry.Spec
 	if !p.settings.putsIntoShards(spec) || vol.Entry.Form == volume.FormPlain || p.isSmall(vol) {
@@ -322,9 +329,10 @@ func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
 	return p.open[spec] >= maxOpen
 }
 
-// allowedGrowth returns how many volumes of spec may be created ahead of need. There is a limit only if they go into
-// shards and none is degraded. A new volume stays for good, so none is made in the place of one that will open again.
-// That holds for volumes that wait for room, and in a tight store for those that are compacted.
+// allowedGrowth returns how many volumes of spec may be created ahead of need; math.MaxInt for any number. There is a
+// limit only if they go into shards, and no open one lacks copies. A new volume stays for good, so none is made in the
+// place of one that will open again. So volumes that wait for room count as open, and a store that is short of room
+// (tight) gets none, since its compacted volumes open again.
 func (p *planner) allowedGrowth(spec volume.Spec, d demand) int {
 	switch {
 	case !p.settings.putsIntoShards(spec) || d.degraded > 0:
