@@ -28,7 +28,7 @@ type moveTracker struct {
 	list      []cluster.ViewMove // those under way, then those to come
 	spread    []cluster.ViewSpread
 	remaining map[volume.ID]int64 // bytes that each move under way still needed at the last check
-	copied    []byteSample        // samples of the bytes copied by all moves, over the last minute
+	copied    []byteSample        // samples of the bytes copied by all moves, over the last rateWindow
 }
 
 // startManual ends a pause, and lets volumes move whatever master.balance says. It reports whether manual
@@ -104,7 +104,8 @@ func (m *moveTracker) isRelieving(at placement.Location) bool {
 	})
 }
 
-// trackMoves records which moves are under way, how fast they go, and which are to come.
+// trackMoves records for the status which moves are under way, how fast they go, and which are to come. It does so at
+// most once per balanceInterval.
 func (t *term) trackMoves(view placement.View, now time.Time) {
 	m := &t.moves
 	m.mu.Lock()
@@ -126,7 +127,7 @@ func (t *term) trackMoves(view placement.View, now time.Time) {
 // sampleProgress adds a sample of the bytes that all moves have copied so far, from which their rate is computed. It
 // forgets all samples when no move is running.
 func (m *moveTracker) sampleProgress(running []cluster.ViewMove, now time.Time) {
-	before := m.remaining
+	remainingBefore := m.remaining
 	m.remaining = map[volume.ID]int64{}
 	for _, move := range running {
 		m.remaining[move.Volume] = move.Bytes
@@ -135,14 +136,14 @@ func (m *moveTracker) sampleProgress(running []cluster.ViewMove, now time.Time) 
 		m.copied = nil
 		return
 	}
-	var total int64
+	var copiedBytes int64 // the last sample, plus what each move has copied since
 	if len(m.copied) > 0 {
-		total = m.copied[len(m.copied)-1].bytes
+		copiedBytes = m.copied[len(m.copied)-1].bytes
 	}
-	for id, remainedBefore := range before {
-		total += max(remainedBefore-m.remaining[id], 0) // a move that has ended counts as fully copied
+	for id, bytesLeftThen := range remainingBefore {
+		copiedBytes += max(bytesLeftThen-m.remaining[id], 0) // a move that has ended counts as fully copied
 	}
-	m.copied = append(withinRateWindow(m.copied, now), byteSample{now, total})
+	m.copied = append(withinRateWindow(m.copied, now), byteSample{now, copiedBytes})
 }
 
 // rate returns how many bytes are copied per second; 0 while that is unknown.
@@ -183,20 +184,21 @@ func (m *moveTracker) status() cluster.ViewBalance {
 // maxPauseSeconds bounds a pause, in seconds: master.balance is for longer ones.
 const maxPauseSeconds = 24 * 60 * 60
 
-// handleBalance starts or pauses balancing, or for a dry run only reports which volumes would
-// move.
+// handleBalance starts balancing, or pauses it for b.Pause seconds. A dry run does neither. The outcome is the state of
+// balancing, with the volumes that are to move.
 func (t *term) handleBalance(ctx context.Context, b cluster.Balance) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
 	now := time.Now()
 	t.trackMoves(t.topo.View(cat, now), now)
 	switch {
-	case b.DryRun:
+	case b.DryRun: // it only wants the outcome
 	case b.Pause > 0:
 		pause := time.Duration(min(b.Pause, maxPauseSeconds)) * time.Second
 		t.moves.pause(now.Add(pause))
 	default:
+		// The first move rules out a downgrade, which the request may forbid. That is harmless if nothing is to move.
 		err := t.checkWayBack(ctx, moveVersion)
-		if err != nil && len(t.moves.status().Moves) > 0 { // only a move would rule out the downgrade
+		if err != nil && len(t.moves.status().Moves) > 0 {
 			return cluster.Outcome{}, err
 		}
 		if wasOff := t.moves.startManual(); wasOff {
@@ -213,22 +215,23 @@ const moveVersion = 2
 
 // describePlannedMove says where a volume is to move, when and why. It returns "" if the volume stays, or is
 // moving already.
-func describePlannedMove(b cluster.ViewBalance, id volume.ID) string {
-	before := slices.IndexFunc(b.Moves, func(m cluster.ViewMove) bool { return m.Volume == id && !m.UnderWay })
-	if before < 0 {
+func describePlannedMove(balance cluster.ViewBalance, id volume.ID) string {
+	isItsPlannedMove := func(m cluster.ViewMove) bool { return m.Volume == id && !m.UnderWay }
+	movesAhead := slices.IndexFunc(balance.Moves, isItsPlannedMove) // the list is in the order of the moves
+	if movesAhead < 0 {
 		return ""
 	}
-	m := b.Moves[before]
+	m := balance.Moves[movesAhead]
 	to := "node " + string(m.To)
-	if m.To == m.From {
+	if staysOnItsNode := m.To == m.From; staysOnItsNode {
 		to = m.ToDir
 	}
 	when := "next"
-	if before > 0 {
-		when = fmt.Sprintf("after %d more", before)
+	if movesAhead > 0 {
+		when = fmt.Sprintf("after %d more", movesAhead)
 	}
-	if b.Rests != "" && !m.Relief { // moves are held up, except those off a nearly full disk
-		when += ", but not now (" + b.Rests + ")"
+	if balance.Rests != "" && !m.Relief { // moves are held up, except those off a nearly full disk
+		when += ", but not now (" + balance.Rests + ")"
 	}
 	return fmt.Sprintf("the copy on node %s will move to %s, %s: %s", m.From, to, when, m.Reason)
 }

@@ -37,38 +37,39 @@ func (l *Leader) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 }
 
 // withNodeNames prepares the outcome or error of an operation for the operator. It replaces the node ids in their texts
-// with the names that people use. On a single host with disks it also names no nodes as away.
+// with the names that people use, and adds the table of names to outcomes that also have ids in other fields. On a
+// single host with disks it also names no nodes as away.
 func (t *term) withNodeNames(out cluster.Outcome, err error) (cluster.Outcome, error) {
 	v := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: t.opt.Disks()}
 	if v.IsOnlyDisks() {
 		out.Away = nil // a disk that is out of use serves nobody, and has its problem in the status
 	}
 	names := v.Names()
-	texts := names.Replacer()
+	idsToNames := names.Replacer()
 	if err != nil {
-		return out, &namedError{err, texts.Replace(err.Error())}
+		return out, &namedError{err, idsToNames.Replace(err.Error())}
 	}
 	if out.Drain != nil {
-		out.Names, out.Drain.Why = names, texts.Replace(out.Drain.Why)
+		out.Names, out.Drain.Why = names, idsToNames.Replace(out.Drain.Why)
 	}
 	if out.Balance != nil {
 		out.Names = names
 		for i := range out.Balance.Moves {
-			out.Balance.Moves[i].Reason = texts.Replace(out.Balance.Moves[i].Reason)
+			out.Balance.Moves[i].Reason = idsToNames.Replace(out.Balance.Moves[i].Reason)
 		}
 	}
 	if out.Replication != nil {
-		out.Replication.Why = texts.Replace(out.Replication.Why)
+		out.Replication.Why = idsToNames.Replace(out.Replication.Why)
 	}
 	if out.Inventory != nil {
 		out.Inventory.Names = names
 	}
 	for i := range out.Restore {
-		out.Restore[i].Why = texts.Replace(out.Restore[i].Why)
+		out.Restore[i].Why = idsToNames.Replace(out.Restore[i].Why)
 	}
 	for i := range out.Volumes {
 		out.Names = names
-		replaceInExplanation(&out.Volumes[i], texts)
+		replaceInExplanation(&out.Volumes[i], idsToNames)
 	}
 	return out, nil
 }
@@ -103,7 +104,7 @@ func (t *term) operateAndPropagate(ctx context.Context, op cluster.Operation) (c
 	if !mayHaveChangedCatalog(op, out) {
 		return out, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*propagationTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*propagationTimeout) // once for masters, once for volume servers
 	defer cancel()
 	out.Away = t.propagateDecisions(ctx)
 	if op.ReadOnly != nil {
@@ -195,7 +196,8 @@ func (t *term) finalize(ctx context.Context) error {
 	return decide(ctx, t.opt.Log, catalog.Command{Use: &catalog.Use{Version: cluster.ProtocolVersion}})
 }
 
-// handleDrain proposes the drain. The round loop of this leader, or of the next, does the rest.
+// handleDrain proposes a drain or its undoing. For a drain it returns the work ahead, and how much of that has no room.
+// The round loop of this leader, or of the next, moves the copies.
 func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
 	node, err := t.findNode(d.Node, d.Undo, cat)
@@ -302,15 +304,15 @@ func presentOwner(nodes []cluster.ViewNode) []cluster.ViewNode {
 	return nodes
 }
 
-// handleRepair reports what the round loop would do if it did not wait for nodes that are down.
-// Unless it is a dry run, it ends that wait.
+// handleRepair answers weedd repair. Repairs usually wait a while for a node that is down, in case it returns. The
+// outcome says what the round loop would do without that wait. Unless it is a dry run, the wait ends.
 func (t *term) handleRepair(r cluster.Repair) (out cluster.Outcome) {
 	cat, _ := t.opt.Log.Catalog()
 	view := t.topo.View(cat, time.Now())
 	var away []volume.NodeID
 	for i := range view.Nodes {
 		if n := &view.Nodes[i]; !n.Alive {
-			n.Lost = true
+			n.Lost = true // only in this view, which is what the outcome is planned on
 			away = append(away, n.ID)
 		}
 	}
@@ -333,28 +335,30 @@ func (t *term) handlePromote(ctx context.Context, p cluster.Promote) (cluster.Ou
 		return cluster.Outcome{}, err
 	}
 	view := t.topo.View(cat, time.Now())
-	ch, why, err := placement.Promote(view, p.Volume, node.ID)
+	change, reason, err := placement.Promote(view, p.Volume, node.ID)
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
-	version := commandVersion([]placement.Step{{Change: &ch}})
+	version := commandVersion([]placement.Step{{Change: &change}})
 	if err := t.opt.Log.Allows(version); err != nil { // a master is too old for it
 		return cluster.Outcome{}, fmt.Errorf("promote: %w", err)
 	}
-	e, _ := placement.Explain(view, t.currentSettings(), p.Volume)
-	e.Next, e.Why, e.Waits = &ch.Next, why, nil
+	explained, _ := placement.Explain(view, t.currentSettings(), p.Volume)
+	explained.Next, explained.Why, explained.Waits = &change.Next, reason, nil // the promotion replaces the usual plan
 	if p.DryRun {
-		return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
+		return cluster.Outcome{Volumes: []cluster.Explanation{explained}}, nil
 	}
 	if err := t.checkWayBack(ctx, version); err != nil {
 		return cluster.Outcome{}, err
 	}
-	defer t.s3Doubts.note(&ch.Next) // the copy may lack blobs of S3, so the objects must be checked
-	if e.Next, err = t.batcher.proposeChange(ctx, ch); err != nil {
+	// The copy may lack blobs, so S3 must check its objects after the proposal. Even one that fails may take effect.
+	defer t.s3Doubts.note(&change.Next)
+	if explained.Next, err = t.batcher.proposeChange(ctx, change); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("promote: %w", err)
 	}
-	t.log.Warn("operator promoted a copy", "volume", p.Volume, "peer", node.ID, "epoch", e.Next.Epoch, "reason", why)
-	return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
+	t.log.Warn("operator promoted a copy",
+		"volume", p.Volume, "peer", node.ID, "epoch", explained.Next.Epoch, "reason", reason)
+	return cluster.Outcome{Volumes: []cluster.Explanation{explained}}, nil
 }
 
 // handleForget deletes volumes that have no copy left, or for a dry run reports what would be lost.

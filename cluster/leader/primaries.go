@@ -27,17 +27,18 @@ type primaryBalancer struct {
 	cooldownUntil map[volume.ID]time.Time // volumes that were handed over, and until when they are left alone
 }
 
-// balancePrimaries evens out the number of primaries per node, by ordering one hand-over at a time. done says that
-// there is nothing to hand over, or that repairs or drains come first.
+// balancePrimaries evens out the number of primaries per node. Each call orders at most one hand-over: once the last is
+// over, and mayHandOver agrees. A volume that was handed over is left alone for a cooldown. done says that there is
+// nothing to hand over, or that repairs or drains come first.
 func (t *term) balancePrimaries(view placement.View, now time.Time) (done bool) {
 	balancer := &t.primaries
 	balancer.mu.Lock()
 	defer balancer.mu.Unlock()
-	lastIsUnderWay := !balancer.tookEffectLocked(view) && now.Sub(balancer.orderedAt) < handOverTimeout
-	if lastIsUnderWay {
+	lastHandOverIsUnderWay := !balancer.tookEffectLocked(view) && now.Sub(balancer.orderedAt) < handOverTimeout
+	if lastHandOverIsUnderWay {
 		return false
 	}
-	balancer.orderedAt = time.Time{}
+	balancer.orderedAt = time.Time{} // withdraws the last order, which has taken effect or timed out
 	maps.DeleteFunc(balancer.cooldownUntil, func(_ volume.ID, until time.Time) bool { return !now.Before(until) })
 	inCooldown := func(id volume.ID) bool { return !balancer.cooldownUntil[id].IsZero() }
 	next, isUneven := placement.BalancePrimaries(view, t.opt.Placement, inCooldown)
@@ -45,7 +46,7 @@ func (t *term) balancePrimaries(view placement.View, now time.Time) (done bool) 
 		balancer.unevenSince = time.Time{}
 		return true
 	}
-	if balancer.unevenSince.IsZero() {
+	if hasJustBecomeUneven := balancer.unevenSince.IsZero(); hasJustBecomeUneven {
 		balancer.unevenSince = now
 		return false
 	}

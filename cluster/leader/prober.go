@@ -82,9 +82,10 @@ func (p *prober) noteProbe(id volume.NodeID, began time.Time, err error) {
 		needsRound = p.topo.NoteProbeRefused(id, began)
 	case p.ctx.Err() != nil: // the end of the term has cut the probe short
 	default: // the node did not answer
-		changed := p.topo.NoteProbeMissed(id)
-		// A node that still has its heartbeat must be probed again by a round, and rounds may have stopped.
-		needsRound = changed || p.topo.HasStream(id)
+		hasReachedMissLimit := p.topo.NoteProbeMissed(id)
+		// A node that still sends heartbeats needs further probes. Only rounds send them, and those are rare when
+		// nothing changes.
+		needsRound = hasReachedMissLimit || p.topo.HasStream(id)
 	}
 	if needsRound {
 		p.observed.Raise()

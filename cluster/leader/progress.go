@@ -46,20 +46,21 @@ func (p *progressTracker) update(
 	}
 	p.checkedAt = now
 	p.repair, p.drains = placement.OutstandingRepairs(view, settings), placement.DrainProgress(view, settings, drains)
-	copies, soonest := placement.PostponedRepairs(view, settings)
-	p.postponed = cluster.ViewWait{Copies: copies, Seconds: int64(soonest.Seconds())}
+	postponedCopies, shortestWait := placement.PostponedRepairs(view, settings) // they wait for nodes that are down
+	p.postponed = cluster.ViewWait{Copies: postponedCopies, Seconds: int64(shortestWait.Seconds())}
 	p.stalls.update(placement.CopyTasks(view, settings), p.drains, now)
-	past := map[catalog.Drain][]byteSample{}
+
+	keptSamples := map[catalog.Drain][]byteSample{} // a new map, so that drains which have ended are forgotten
 	estimate := func(key catalog.Drain, w *cluster.ViewWork) {
-		past[key] = appendSample(p.samples[key], byteSample{now, w.Bytes})
-		w.Rate, w.Seconds = estimateRate(past[key])
+		keptSamples[key] = appendSample(p.samples[key], byteSample{now, w.Bytes})
+		w.Rate, w.Seconds = estimateRate(keptSamples[key])
 	}
 	estimate(catalog.Drain{}, &p.repair) // the zero key stands for the repairs
 	for i := range p.drains {
 		d := &p.drains[i]
 		estimate(catalog.Drain{Node: d.Node, Dir: d.Dir}, &d.Work)
 	}
-	p.samples = past
+	p.samples = keptSamples
 }
 
 func (p *progressTracker) noteFailedCopies(view placement.View) {
@@ -75,8 +76,8 @@ func appendSample(past []byteSample, latest byteSample) []byteSample {
 		return []byteSample{latest}
 	}
 	last := past[len(past)-1]
-	if hasBegun := last.bytes < past[0].bytes; !hasBegun { // the wait before the first byte would lower the rate
-		past = past[len(past)-1:]
+	if hasCopiedSome := last.bytes < past[0].bytes; !hasCopiedSome {
+		past = past[len(past)-1:] // the samples of the wait for the first byte would lower the rate
 	}
 	// New work is added to all samples, as if it had always been there. Otherwise it would hide the progress.
 	newWork := max(latest.bytes-last.bytes, 0)
@@ -101,13 +102,13 @@ func estimateRate(past []byteSample) (perSecond, seconds int64) {
 	if last.bytes == 0 {
 		return 0, 0
 	}
-	took := last.at.Sub(first.at).Seconds()
-	copied := first.bytes - last.bytes
-	tooFewToJudge := min(first.bytes/100, 1<<20) // a hundredth of the work, or 1 MiB
-	if took <= 0 || copied <= tooFewToJudge {
+	tookSeconds := last.at.Sub(first.at).Seconds()
+	copiedBytes := first.bytes - last.bytes
+	negligibleBytes := min(first.bytes/100, 1<<20) // so little progress gives no usable rate
+	if tookSeconds <= 0 || copiedBytes <= negligibleBytes {
 		return 0, cluster.UnknownSeconds
 	}
-	perSecond = max(int64(float64(copied)/took), 1)
+	perSecond = max(int64(float64(copiedBytes)/tookSeconds), 1)
 	return perSecond, secondsToCopy(last.bytes, perSecond)
 }
 
@@ -138,12 +139,14 @@ func (t *term) dropFinishedRepairs(v *cluster.View, cat *catalog.Catalog) {
 		return
 	}
 	v.RepairWaits = cluster.ViewWait{}
+	// All volumes are whole, but only a new count shows whether any copying is left.
 	if placement.OutstandingRepairs(t.topo.View(cat, time.Now()), t.currentSettings()).Copies == 0 {
 		v.Repair = cluster.ViewWork{}
 	}
 }
 
-// dropHopelessEstimate takes the duration out of v.Repair while some volume has nothing to be copied from, or to.
+// dropHopelessEstimate replaces the time left in v.Repair by what the repair waits for, while it cannot end by itself:
+// some volume has no copy to read from, or no place for a new one.
 func dropHopelessEstimate(v *cluster.View) {
 	lacksPlace := func(p cluster.ViewProblem) bool { return isOfType(p, repairStuck, shardsStuck) }
 	switch {

@@ -46,17 +46,17 @@ func (t *term) propagateRemoval(ctx context.Context, before, after *volume.Entry
 // decided by now. It waits up to limit for each group to confirm, but not for the nodes in
 // except. It returns the nodes that are down or have not confirmed.
 func (t *term) propagateWithin(ctx context.Context, limit time.Duration, except ...volume.NodeID) (away []string) {
-	decided := t.opt.Log.Applied()
-	notifying, cancel := context.WithTimeout(ctx, limit)
-	away = t.opt.NotifyMasters(notifying, decided, except)
+	decidedIndex := t.opt.Log.Applied()
+	mastersCtx, cancel := context.WithTimeout(ctx, limit)
+	away = t.opt.NotifyMasters(mastersCtx, decidedIndex, except)
 	cancel()
 
 	ctx, cancel = context.WithTimeout(ctx, limit)
 	defer cancel()
-	t.toConfirm.raise(decided)
+	t.toConfirm.raise(decidedIndex) // the heartbeats now ask the volume servers to confirm it
 	for {
-		observed := t.observed.Wait()
-		late, down := t.topo.Unconfirmed(decided, time.Now(), except...)
+		observed := t.observed.Wait() // taken before the check, so that no confirmation is missed
+		late, down := t.topo.Unconfirmed(decidedIndex, time.Now(), except...)
 		if len(late) == 0 {
 			return append(away, down...)
 		}

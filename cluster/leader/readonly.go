@@ -12,21 +12,23 @@ import (
 	"weedd/volume"
 )
 
-// handleReadOnly makes volumes read-only, or writable again.
+// handleReadOnly makes volumes read-only, or with r.Undo writable again. Foreign volumes are not in the catalog and
+// take no writes anyway. For them, an undo has the nodes remove SeaweedFS's read-only mark, so that they get adopted.
 func (t *term) handleReadOnly(ctx context.Context, r cluster.ReadOnly) error {
 	if len(r.Volumes) == 0 || len(r.Volumes) > maxExplained {
 		return fmt.Errorf("%w: %d volumes in one request; name between 1 and %d",
 			volume.ErrBadRequest, len(r.Volumes), maxExplained)
 	}
-	foreign, ids, err := t.adopter.splitForeign(slices.Compact(slices.Sorted(slices.Values(r.Volumes))), r.Undo)
+	distinctIDs := slices.Compact(slices.Sorted(slices.Values(r.Volumes)))
+	foreignIDs, ownIDs, err := t.adopter.splitForeign(distinctIDs, r.Undo)
 	if err != nil {
 		return fmt.Errorf("readonly: %w", err)
 	}
-	if err := t.proposeReadOnly(ctx, ids, r.Undo); err != nil {
+	if err := t.proposeReadOnly(ctx, ownIDs, r.Undo); err != nil {
 		return fmt.Errorf("readonly: %w", err)
 	}
 	if r.Undo {
-		t.unmark.add(foreign)
+		t.unmark.add(foreignIDs)
 	}
 	t.log.Info("operator changed the read-only state", "volumes", r.Volumes, "undo", r.Undo)
 	return nil

@@ -27,29 +27,30 @@ type rebuildPacer struct {
 }
 
 // deferNewCopies returns the steps that may be proposed now. A step that adds a copy is held back during its volume's
-// backoff, or while a master is too old for it. Otherwise it passes, and starts a longer backoff.
+// backoff, or while a master is too old for it. Otherwise it passes, and starts a longer backoff. Other steps pass at
+// once, except one that cancels an erasure coding while a master is too old for that.
 func (p *rebuildPacer) deferNewCopies(steps []placement.Step, cat *catalog.Catalog, now time.Time) []placement.Step {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.forgetBackoffsLocked(cat, now)
-	var out []placement.Step
+	var admitted []placement.Step
 	for _, s := range steps {
 		cancelsCoding := !s.Delete() && s.Change.CancelCoding
-		switch last := p.backoffs[s.Volume]; {
+		switch volumeBackoff := p.backoffs[s.Volume]; {
 		case cancelsCoding && needsUpgrade(p.log, s):
-			// This step waits too: its refusal would hold up all other steps of the batch.
+			// The step is left out, because its refusal would hold up all other steps of the batch.
 		case !addsNewCopy(s):
-			out = append(out, s)
-		case last.IsDue(now) && !needsUpgrade(p.log, s):
-			p.backoffs[s.Volume] = last.next(now, minRebuildBackoff, maxRebuildBackoff, s.Reason)
-			out = append(out, s)
+			admitted = append(admitted, s)
+		case volumeBackoff.IsDue(now) && !needsUpgrade(p.log, s):
+			p.backoffs[s.Volume] = volumeBackoff.next(now, minRebuildBackoff, maxRebuildBackoff, s.Reason)
+			admitted = append(admitted, s)
 		default: // the new copy waits, but an urgent part of the step, such as a new primary, goes ahead
 			if rest, urgent := withoutNewCopies(s, cat); urgent {
-				out = append(out, rest)
+				admitted = append(admitted, rest)
 			}
 		}
 	}
-	return out
+	return admitted
 }
 
 // forgetBackoffsLocked drops the backoffs that are long past, and those of volumes that are being restored anew.

@@ -11,8 +11,9 @@ import (
 	"weedd/volume"
 )
 
-// handleReplication changes how many copies volumes have, or reports how far such a change has
-// come. The round loop of this leader, or of the next, does the rest.
+// handleReplication changes how many copies volumes have, if r asks for that, and reports how far they are from their
+// replication. A dry run reports as if the change had been made. The round loop of this leader, or of the next, adds
+// and drops the copies.
 func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cluster.Outcome, error) {
 	if _, err := volume.ParseCollection(r.Collection); err != nil {
 		return cluster.Outcome{}, err
@@ -34,9 +35,10 @@ func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cl
 	}
 	out := placement.ReplicationStatus(t.topo.View(cat, time.Now()), t.currentSettings(), r)
 	out.Default = new(t.opt.DefaultReplication)
-	for _, w := range cat.Replications() {
-		if w.Collection == r.Collection && len(r.Volumes) == 0 { // what the collection's new volumes get
-			out.New = &w.Placement
+	isAboutWholeCollection := len(r.Volumes) == 0
+	for _, setting := range cat.Replications() {
+		if setting.Collection == r.Collection && isAboutWholeCollection {
+			out.New = &setting.Placement // what the collection's new volumes get
 		}
 	}
 	return cluster.Outcome{Replication: &out}, nil

@@ -29,7 +29,7 @@ func (l *Leader) HandleRequest(ctx context.Context, req volume.Request) (volume.
 			"%w: volume %d: node %s cannot be reached by the leader, so it may not remove other copies",
 			volume.ErrUnavailable, req.Volume, req.From.Node))
 	}
-	for {
+	for { // repeats only if another change of the volume comes first
 		cat, _ := t.opt.Log.Catalog()
 		e, ok := cat.Volume(req.Volume)
 		if !ok {
@@ -53,7 +53,7 @@ func (l *Leader) HandleRequest(ctx context.Context, req volume.Request) (volume.
 		}
 		next, err := t.batcher.proposeChange(cluster.WithReason(ctx, requestReason(req)), ch)
 		if mayLoseBlobs := req.Kind == volume.RequestLead || req.Kind == volume.RequestMerged; mayLoseBlobs {
-			t.s3Doubts.note(e) // S3 must check its objects
+			t.s3Doubts.note(e) // S3 must check its objects; even a proposal that fails may take effect
 		}
 		if errors.Is(err, volume.ErrStale) {
 			continue // another change came first; GrantRequest refuses if that began a new epoch
@@ -69,7 +69,8 @@ func (l *Leader) HandleRequest(ctx context.Context, req volume.Request) (volume.
 	}
 }
 
-// requestReason says why a copy made a request; "" if the request explains itself.
+// requestReason says why a copy made a request, as the reason that is recorded with the decision; "" if the request
+// explains itself. The texts for a removal are about the copy that is to be removed.
 func requestReason(req volume.Request) string {
 	switch {
 	case req.Kind == volume.RequestYield && req.Failed:

@@ -37,10 +37,10 @@ func (t *term) handlePrepareRestore(ctx context.Context, p cluster.PrepareRestor
 		if err := decide(ctx, t.opt.Log, catalog.Command{PrepareRestore: &cmd}); err != nil {
 			return fmt.Errorf("prepare the restore: %w", err)
 		}
-		// If the lowest valid key is now past the old ceiling, all blocks of keys granted so far are void. t.keys
-		// must learn that, or it would take keys in the skipped range for a reason to jump again.
+		// The ceiling is the limit of the file keys granted so far. If the command has skipped all keys below the old
+		// one, t.keys must learn of that jump. Otherwise a key in the skipped range would make it jump again.
 		next, _ := t.opt.Log.Catalog()
-		if keysJumped := next.KeyFloor() >= cat.Ceiling(); keysJumped {
+		if skippedAllGrantedKeys := next.KeyFloor() >= cat.Ceiling(); skippedAllGrantedKeys {
 			t.keys.noteJump()
 		}
 		t.log.Info("operator prepared a restore", "cluster", p.Cluster, "ceiling", p.Ceiling, "max_volume", p.MaxVolume)
@@ -89,7 +89,7 @@ func (t *term) handleRestore(ctx context.Context, r cluster.Restore) (out cluste
 	r.Reuse = r.Reuse && t.opt.Log.Allows(catalog.ReuseVersion) == nil
 	request := placement.RestoreRequest{Restore: r, Usual: t.opt.DefaultReplication, Code: t.opt.Coding()}
 	switch {
-	case r.Reuse && r.DryRun:
+	case r.Reuse && r.DryRun: // it deletes nothing, so the plan is told which volumes would give up their numbers
 		request.Yielding, err = findYielding(ctx, t.opt, r)
 	case r.Reuse:
 		err = t.freeNumbers(ctx, r)

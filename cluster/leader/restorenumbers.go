@@ -35,7 +35,8 @@ func (t *term) freeNumbers(ctx context.Context, r cluster.Restore) error {
 		if !t.isStillReadOnly(e) || !isSurelyVacant(ctx, t.opt, e) {
 			continue
 		}
-		if !t.isStillReadOnly(e) { // a file may have come since the volume was found vacant
+		// Ask again: if the volume was made writable while it was examined, it may have got a file.
+		if !t.isStillReadOnly(e) {
 			continue
 		}
 		t.log.Info("deleting a vacant volume, because a restore needs its number", "volume", e.Volume)

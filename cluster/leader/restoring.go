@@ -46,8 +46,9 @@ func (r *restoreEnds) propagate(cat *catalog.Catalog, listed []cluster.Inventory
 	}
 }
 
-// findUntold returns the listed volumes whose restore has ended without the nodes being told, with the epoch of that
-// end.
+// findUntold returns the listed volumes whose last restore has ended without the nodes being told. It gives for each
+// the epoch with which that restore began, which tells it from earlier ones. For a volume that was never restored, that
+// epoch is 0, as it is in r.told.
 func (r *restoreEnds) findUntold(cat *catalog.Catalog, listed []cluster.InventoryVolume) map[volume.ID]volume.Epoch {
 	r.mu.Lock()
 	defer r.mu.Unlock()

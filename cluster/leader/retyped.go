@@ -12,25 +12,27 @@ import (
 
 const diskRetyped problemType = "disk-retyped"
 
-// retypedProblems reports directories that hold copies of volumes of another disk type.
+// retypedProblems reports directories whose configured disk type differs from that of the volumes in them, as after a
+// change of the configuration. There is one problem for each directory and type of volumes. Nodes that are down are
+// skipped.
 func retypedProblems(v placement.View) (out []cluster.ViewProblem) {
 	type place struct {
-		node    volume.NodeID
-		dir     string
-		is, was volume.DiskType // the type of the directory, and that of the volumes
+		node                volume.NodeID
+		dir                 string
+		dirType, volumeType volume.DiskType
 	}
-	copies := map[place]int{}
+	copyCounts := map[place]int{}
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		for _, c := range vol.Copies {
 			if vol.IsRetyped(c) {
-				is, was := cmp.Or(c.Report.Spec.Disk, "hdd"), cmp.Or(vol.Entry.Spec.Disk, "hdd")
-				copies[place{node: c.Node, dir: c.Report.Dir, is: is, was: was}]++
+				dirType, volumeType := cmp.Or(c.Report.Spec.Disk, "hdd"), cmp.Or(vol.Entry.Spec.Disk, "hdd")
+				copyCounts[place{node: c.Node, dir: c.Report.Dir, dirType: dirType, volumeType: volumeType}]++
 			}
 		}
 	}
-	places := slices.SortedFunc(maps.Keys(copies), func(a, b place) int {
-		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.dir, b.dir), cmp.Compare(a.was, b.was))
+	places := slices.SortedFunc(maps.Keys(copyCounts), func(a, b place) int {
+		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.dir, b.dir), cmp.Compare(a.volumeType, b.volumeType))
 	})
 	for _, at := range places {
 		i := slices.IndexFunc(v.Nodes, func(n placement.Node) bool { return n.ID == at.node && n.Alive })
@@ -39,8 +41,9 @@ func retypedProblems(v placement.View) (out []cluster.ViewProblem) {
 		}
 		p := warnProblem(diskRetyped, "volume server %s: %s has type %s, but holds volumes of type %s (%d); "+
 			"it gets no new volumes for uploads of type %[4]s",
-			at.node, at.dir, at.is, at.was, copies[at])
-		p = withFirstStep(p, "set type = %q for that directory in the configuration, because a volume keeps its type", at.was)
+			at.node, at.dir, at.dirType, at.volumeType, copyCounts[at])
+		p = withFirstStep(p, "set type = %q for that directory in the configuration, because a volume keeps its type",
+			at.volumeType)
 		out = append(out, withCommand(p, v.Nodes[i].URL, "systemctl restart weedd"))
 	}
 	return out

@@ -21,7 +21,8 @@ const (
 const freeSpaceAdvice = "free space on that disk, or add a disk or a volume server"
 
 // checkRoom reports uploads that have no room. It checks those with the usual replication first, and then those to S3,
-// which need volumes of their own. causes say why disks are full.
+// which need volumes of their own. causes say why disks are full. observed may lack its volumes, so a view with all of
+// them is made if the check needs it.
 func (t *term) checkRoom(
 	cat *catalog.Catalog, observed placement.View, usual volume.Placement, causes []fullCause, now time.Time,
 ) []cluster.ViewProblem {
@@ -36,8 +37,9 @@ func (t *term) checkRoom(
 	case !cat.Metadata().IsOpen(): // there is no S3, or its metadata is being recovered
 		return nil
 	}
-	ofS3 := volume.ReservedCollection(cat.Metadata().Store)
-	err = placement.WhyNoRoom(observed, wholeView, ofS3, cat.Replication(ofS3, t.opt.DefaultReplication), t.opt.Now())
+	s3Collection := volume.ReservedCollection(cat.Metadata().Store)
+	s3Replication := cat.Replication(s3Collection, t.opt.DefaultReplication)
+	err = placement.WhyNoRoom(observed, wholeView, s3Collection, s3Replication, t.opt.Now())
 	if errors.Is(err, volume.ErrNoSpace) {
 		return []cluster.ViewProblem{noRoomProblem("uploads to S3", causes)}
 	}
@@ -47,7 +49,8 @@ func (t *term) checkRoom(
 // unmetReplicationProblem reports that no nodes fit the usual replication, however much room they have.
 func unmetReplicationProblem(usual volume.Placement, err error) cluster.ViewProblem {
 	p := warnProblem(uploadsRefused, "uploads that name no replication are refused: %v", err)
-	if otherDCs, otherRacks, _ := usual.Digits(); otherDCs+otherRacks > 0 { // a further disk is in the same rack
+	// If the copies must be in different racks or data centers, a further server on the same host would not help.
+	if otherDCs, otherRacks, _ := usual.Digits(); otherDCs+otherRacks > 0 {
 		return withFirstStep(p, "add a host where that replication needs one, "+
 			"or choose another with master.default_replication or weedd replication")
 	}
@@ -89,8 +92,10 @@ func (t *term) causesOfFullDisks(observed placement.View, v *cluster.View) (caus
 	if !slices.ContainsFunc(v.Nodes, hasDiskTrouble) {
 		return nil
 	}
-	const byHand = 0.01 // without a threshold, all garbage counts that an operator could have compacted
-	for _, s := range placement.Shortages(observed, t.opt.Placement, cmp.Or(t.opt.GarbageThreshold, byHand)) {
+	// A threshold of 0 switches compaction off. The garbage that an operator could compact by hand counts then.
+	const thresholdByHand = 0.01
+	garbageThreshold := cmp.Or(t.opt.GarbageThreshold, thresholdByHand)
+	for _, s := range placement.Shortages(observed, t.opt.Placement, garbageThreshold) {
 		if s.Disk.Full {
 			causes = append(causes, t.causeOf(s, v.S3))
 		}
@@ -150,32 +155,32 @@ type fullDisk struct {
 // at the garbage in volumes, and then at the deleted objects of S3. compactByHand is the advice that replaces automatic
 // compaction.
 func (d *fullDisk) firstCause(compactByHand string) fullCause {
-	compactable := compactableBytes(d.Shortage)
-	hasDeletedObjects, deletedObjects := d.objects.GarbageBytes > 0, cluster.Bytes(d.objects.GarbageBytes)
+	freeableBytes := compactableBytes(d.Shortage)
+	hasDeletedObjects, deletedSize := d.objects.GarbageBytes > 0, cluster.Bytes(d.objects.GarbageBytes)
 	removesObjects := d.compacts && d.objects.AheadSeconds == 0 // none are removed while S3's time is ahead
 	switch {
-	case d.work.IsComing() && compactable == 0:
+	case d.work.IsComing() && freeableBytes == 0: // with garbage to compact, a later case names the amount
 		return passingCause("room is coming: %s", describeRoomWork(d.work))
 	case d.moves.isRelieving(d.at):
 		return passingCause("room is coming: volumes are moving to a disk that has space")
-	case compactable > 0 && d.compacts:
-		return passingCause("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(compactable))
-	case compactable > 0:
+	case freeableBytes > 0 && d.compacts:
+		return passingCause("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(freeableBytes))
+	case freeableBytes > 0:
 		what := fmt.Sprintf("%s of deleted data is not freed, because automatic compaction is off",
-			cluster.Bytes(compactable))
+			cluster.Bytes(freeableBytes))
 		return fullCause{what: what, advice: compactByHand}
 	case hasDeletedObjects && d.objects.GarbageHeld:
-		what := fmt.Sprintf("a backup is running, and holds %s of deleted and replaced objects", deletedObjects)
+		what := fmt.Sprintf("a backup is running, and holds %s of deleted and replaced objects", deletedSize)
 		return fullCause{what: what, advice: "wait until the backup has ended, or add a disk or a volume server"}
 	case len(d.Garbage) > 0: // none of it can be compacted
 		what, advice := describeStuckGarbage(d.Shortage)
 		return fullCause{what: what, advice: advice}
 	case hasDeletedObjects && d.objects.Undeletable != "":
 		what := fmt.Sprintf("%s of deleted and replaced objects cannot be removed (%s)",
-			deletedObjects, d.objects.Undeletable)
+			deletedSize, d.objects.Undeletable)
 		return fullCause{what: what, advice: d.objects.HowToDelete()}
 	case hasDeletedObjects && removesObjects:
-		return passingCause("room is coming: %s of deleted and replaced objects are being removed", deletedObjects)
+		return passingCause("room is coming: %s of deleted and replaced objects are being removed", deletedSize)
 	}
 	return d.causeWithoutGarbage(compactByHand)
 }
@@ -224,8 +229,9 @@ func (t *term) adviseCompactionByHand(hasBuckets bool) string {
 	return advice
 }
 
-// otherFilesOn returns the bytes of the files on a disk that are no volumes. They take much if they fill a quarter of
-// the disk. They also do if half of the disk's reserve is gone, and removing them would give it the room that it lacks.
+// otherFilesOn returns the bytes of the files on a disk that are no volumes. takeMuch says that they are worth naming
+// as a cause. They are if they fill a quarter of the disk. They also are if over half of the space that should stay
+// free is gone, and removing them would give the disk the room that it lacks.
 func otherFilesOn(s placement.Shortage) (bytes int64, takeMuch bool) {
 	used := int64(s.Disk.AllB - min(s.Disk.FreeB, s.Disk.AllB))
 	bytes = used - s.Stored
@@ -238,23 +244,26 @@ func otherFilesOn(s placement.Shortage) (bytes int64, takeMuch bool) {
 // compacted.
 func missingRoom(d volume.DiskReport) int64 { return int64(d.MinFreeB+d.KeptB) - int64(d.FreeB) }
 
-// describeStuckGarbage describes volumes that cannot be compacted, by the one that is easiest to help.
+// describeStuckGarbage says why the garbage on a full disk cannot be compacted, and what to do. It describes only one
+// volume: the one whose compaction lacks the fewest bytes of space. s must have garbage.
 func describeStuckGarbage(s placement.Shortage) (what, advice string) {
-	g := slices.MinFunc(s.Garbage, func(a, b placement.Garbage) int { return cmp.Compare(a.Lacks, b.Lacks) })
-	id := g.Volume.Entry.Volume
-	what = fmt.Sprintf("volume %d has %s of deleted data, but cannot be compacted: %s", id, cluster.Bytes(g.Bytes), g.Why)
-	if g.Lacks == 0 { // space is not what it lacks
+	easiest := slices.MinFunc(s.Garbage, func(a, b placement.Garbage) int { return cmp.Compare(a.Lacks, b.Lacks) })
+	id := easiest.Volume.Entry.Volume
+	what = fmt.Sprintf("volume %d has %s of deleted data, but cannot be compacted: %s",
+		id, cluster.Bytes(easiest.Bytes), easiest.Why)
+	if easiest.Lacks == 0 { // the obstacle is something other than space
 		return what, fmt.Sprintf("remove that cause; weedd explain %d has the details", id)
 	}
-	withMargin := func(n int64) string { return cluster.Bytes(n + n/16) } // for rounding, and for the records of deletions
+	// The amounts get a margin, because they are shown rounded, and deletions write records too.
+	withMargin := func(bytes int64) string { return cluster.Bytes(bytes + bytes/16) }
 	advice = fmt.Sprintf("free %s on the disk of %s, or enlarge it by that much, and do the same for any other full disk",
-		withMargin(max(missingRoom(s.Disk), g.Lacks)), s.Disk.Dir)
-	if !volume.IsReserved(g.Volume.Entry.Spec.Collection) { // a client of S3 cannot choose the volume
-		advice += fmt.Sprintf("; or delete %s more from volume %d", withMargin(g.Lacks), id)
+		withMargin(max(missingRoom(s.Disk), easiest.Lacks)), s.Disk.Dir)
+	if !volume.IsReserved(easiest.Volume.Entry.Spec.Collection) { // a client of S3 cannot choose the volume
+		advice += fmt.Sprintf("; or delete %s more from volume %d", withMargin(easiest.Lacks), id)
 	}
 	return what, advice + fmt.Sprintf(
 		"; or add a disk of twice its size to volume.disks, restart weedd there, and run weedd drain %s %s",
-		volume.ShellQuote(string(g.At.Node)), volume.ShellQuote(g.At.Dir))
+		volume.ShellQuote(string(easiest.At.Node)), volume.ShellQuote(easiest.At.Dir))
 }
 
 // forecastLag is how long it may take until the leader knows of garbage, or of the room that it has left.

@@ -38,7 +38,9 @@ const (
 	aheadPatience = 10 * time.Minute
 )
 
-// s3Problems reports the problems of v.S3.
+// s3Problems reports all problems of S3. While it is not served, only that and the trouble of its masters are reported.
+// Advice that gives up data is preceded by the step to start the volume servers that are down, since their return may
+// save it.
 func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	s := v.S3
 	if s == nil {
@@ -57,7 +59,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	problems = append(problems, withDownServers(v, returnMayEndLoss, lostObjectProblems(v)...)...)
 	problems = append(problems, metadataHostProblems(v)...)
 	problems = append(problems, targetProblems(s.Targets)...)
-	if s.Contents != nil {
+	if areContentsKnown := s.Contents != nil; areContentsKnown {
 		problems = append(problems, s3ContentsProblems(v)...)
 		problems = append(problems, encryptionProblems(s.NamesState)...)
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)
@@ -139,7 +141,7 @@ func metadataMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.
 			"and replaces damaged metadata from the other masters if they have a leader"), true
 	case !s.IsServed(): // unservedProblem reports that
 		return p, false
-	case m.Voter && m.Current:
+	case m.Voter && m.Current: // it is healthy
 		return p, false
 	case !isKnownMaster:
 		p = warnProblem(metadataBehind, "the metadata of S3 still counts %s toward its majority: %s",
@@ -185,7 +187,7 @@ func metadataHostProblems(v *cluster.View) []cluster.ViewProblem {
 	}
 	for _, m := range v.Masters {
 		if !m.Alive && v.AddressTaken(m.ID) {
-			return nil // its host is not known until it is back
+			return nil // another node has its address now, so its host is not known until it is back
 		}
 		hosts[hostOf(m.Address)] = true
 		mastersOn[hostOf(m.Address)]++
@@ -201,7 +203,8 @@ func metadataHostProblems(v *cluster.View) []cluster.ViewProblem {
 		}
 		p := warnProblem(metadataOnOneHost,
 			"one host down would stop S3: its metadata has no majority without %s", host)
-		if host == diskHost(v) && mastersElsewhere >= 2 { // if it keeps only one master, the others are a majority
+		// A host with disks can run fewer masters. If it keeps only one, two elsewhere are a majority without it.
+		if host == diskHost(v) && mastersElsewhere >= 2 {
 			return []cluster.ViewProblem{withCommand(p, host, "weedd disk masters 1")}
 		}
 		return []cluster.ViewProblem{withFirstStep(p, "run masters with the section [s3] on three hosts")}
@@ -276,7 +279,8 @@ func quotaProblems(u cluster.S3Usage) []cluster.ViewProblem {
 		}
 	}
 	p := infoProblem(nearQuota, "%s", what)
-	p.About = strings.Join(slices.Sorted(slices.Values(names)), " ") // so a further bucket is news to the owner
+	// The owner gets a message for each new subject, and so hears of each further bucket that nears its quota.
+	p.About = strings.Join(slices.Sorted(slices.Values(names)), " ")
 	return []cluster.ViewProblem{withFirstStep(p, "delete objects or old versions, "+
 		"or raise the quota with weedd s3 bucket set; weedd s3 bucket list shows the usage")}
 }

@@ -15,8 +15,8 @@ import (
 // metadata checks the objects, which takes a while. The view is not healthy until it has.
 type s3Doubts struct{ events atomic.Uint64 }
 
-// note counts an event of the volume e, if it holds blobs of S3. Call it after proposing the decision, so that
-// the check which it causes sees the result.
+// note records that the volume e may have lost files, so that S3 checks its objects. It ignores volumes without blobs
+// of S3. Call it after proposing the decision, so that the check sees the result.
 func (d *s3Doubts) note(e *volume.Entry) {
 	if volume.IsReserved(e.Spec.Collection) {
 		d.events.Add(1)
@@ -90,9 +90,9 @@ func (a *adviser) isOfEarlierStore(e *volume.Entry) bool {
 	})
 }
 
-// blockingBlobProblems returns the problem p of damaged blobs on node only if they may keep a new copy from joining.
-// That happens when node is the primary, and it or the new copy's node runs an old release, which refuses every
-// damaged record.
+// blockingBlobProblems decides whether p, the problem of damaged blobs in the copy of e on node, is worth showing. It
+// returns p, with the advice to upgrade, only if the damage may keep a new copy from joining. That happens when node is
+// the primary, and it or the new copy's node runs an old release, which refuses every damaged record.
 func (a *adviser) blockingBlobProblems(
 	p cluster.ViewProblem, node volume.NodeID, e *volume.Entry,
 ) []cluster.ViewProblem {

@@ -18,8 +18,9 @@ const (
 
 const lostKeyAdvice = `follow "A lost encryption key" in EMERGENCIES.md`
 
-// encryptionProblems reports masters that lack a key which the store needs, or cannot read their file of keys.
-// s must have Contents.
+// encryptionProblems reports masters that lack an encryption key which the store needs, have it only in memory, or
+// cannot read their file of keys. It also warns if encryption is off although all masters have keys. s must have
+// Contents.
 func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 	for _, id := range s.Contents.NeededKeys {
 		with, without := s.SplitByKey(id)
@@ -52,30 +53,30 @@ func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 // The problem is an error, which holds up restarts, if some master has the key or if the key is active.
 // Otherwise the store has gone on with another key, and it is only a warning.
 func missingKeyProblem(id string, isActive bool, with, without []cluster.NamesMember) cluster.ViewProblem {
-	key := "encryption key " + id
+	keyName := "encryption key " + id
 	if isActive {
-		key = "active " + key
+		keyName = "active " + keyName
 	}
-	var instead []string
+	var keysTheyHave []string
 	for _, m := range without {
-		instead = append(instead, m.DescribeKeys())
+		keysTheyHave = append(keysTheyHave, m.DescribeKeys())
 	}
-	const applies = "weedd reads the file within seconds, but if it is a systemd credential, only at a restart"
+	const whenItApplies = "weedd reads the file within seconds, but if it is a systemd credential, only at a restart"
 	if len(with) > 0 {
 		p := errorProblem(encryptionKeyMissing, "requests to S3 fail at masters that lack the %s: %s",
-			key, strings.Join(instead, "; "))
+			keyName, strings.Join(keysTheyHave, "; "))
 		return withFirstStep(p, "copy its line from the key file of %s to theirs, which s3.encryption_key names; %s",
-			with[0].Address, applies)
+			with[0].Address, whenItApplies)
 	}
 	p := warnProblem(encryptionKeyMissing,
 		"no master that is up has the %s, so the data encrypted with it cannot be read: %s",
-		key, strings.Join(instead, "; "))
+		keyName, strings.Join(keysTheyHave, "; "))
 	if isActive {
 		p.Severity = cluster.SeverityError
 	}
 	p = withFirstStep(p,
 		"put its line back into the file in s3.encryption_key of every master; %s; if no copy is left, %s",
-		applies, lostKeyAdvice)
+		whenItApplies, lostKeyAdvice)
 	return withHeadline(p, "an encryption key is missing")
 }
 

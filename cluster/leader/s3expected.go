@@ -8,7 +8,8 @@ import (
 
 const bucketOverdue problemType = cluster.BucketOverdue
 
-// overdueProblems warns of each listed bucket that has not got the upload that it expects.
+// overdueProblems warns of buckets that expect regular uploads, such as nightly backups, and have not got one in time.
+// u lists only some of them. Each of those gets a problem, and one more problem counts the rest.
 func overdueProblems(u cluster.S3Usage) (problems []cluster.ViewProblem) {
 	for _, e := range u.Expected {
 		if !e.Overdue {

@@ -41,7 +41,7 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 		p.First = "a copy that was set aside may have their bytes, so keep it, and see what this status says of it; " +
 			"weedd s3 salvage --from takes them from its directory" + cluster.Then + p.First
 	}
-	p = withCutTailSteps(v, p)
+	p = withCutTailSteps(v, p) // records that were cut off the end of a log may have the bytes too
 	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", acceptLossCommand)}
 }
 
@@ -51,7 +51,8 @@ func withCutTailSteps(v *cluster.View, p cluster.ViewProblem) cluster.ViewProble
 	return p
 }
 
-// cutTailSteps says how to repair objects from the records of S3 that were cut off, with one command for each host.
+// cutTailSteps says how to repair objects from cut tails, with one command for each host. A cut tail is the end of a
+// copy's log that was cut off although it had intact records. Its node keeps it in a directory for a while.
 func cutTailSteps(v *cluster.View) (steps []string) {
 	hosts, dirs := cutTailDirs(v)
 	if len(hosts) > 0 {
@@ -78,7 +79,7 @@ func cutTailDirs(v *cluster.View) (hosts []volume.NodeID, dirs map[volume.NodeID
 		}
 		host := n.ID
 		if v.IsOneHost() && len(hosts) > 0 {
-			host = hosts[0]
+			host = hosts[0] // the first node with such directories names the only host
 		} else {
 			hosts = append(hosts, host)
 		}

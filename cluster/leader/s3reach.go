@@ -12,12 +12,13 @@ import (
 // While some data of S3 is out of reach, nobody can know which objects are lost, or salvage all that have lost their
 // metadata. So no such loss is accepted until the operator has brought that data back, or has given it up (rule N10).
 
-// findOutOfReach gives one reason why some data of S3 cannot be searched now; "" if all can. It needs the view after
-// withDiskProblems, which leaves only the needed copies in Disks.Former.
+// findOutOfReach gives one reason why some blobs of S3 may exist but cannot be read now; "" if there is none. No loss
+// of objects should be accepted while there is one. troubled has at least the volumes with a problem. Call it after
+// withDiskProblems, which leaves in Disks.Former only the copies that the present disks lack.
 func (a *adviser) findOutOfReach(troubled placement.View) string {
 	for i, vol := range troubled.Volumes {
 		switch e := vol.Entry; {
-		case !volume.IsReserved(e.Spec.Collection):
+		case !volume.IsReserved(e.Spec.Collection): // it has no blobs of S3
 		case e.Fork != nil:
 			return fmt.Sprintf("the copies of volume %d have taken different writes", e.Volume)
 		case e.Unsure || a.alive.show(&troubled.Volumes[i]).IsUnreadable():

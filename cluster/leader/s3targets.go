@@ -29,7 +29,7 @@ const (
 // may change with each attempt, and each new What is logged as a new event.
 func targetProblems(targets []cluster.S3Target) (problems []cluster.ViewProblem) {
 	for _, t := range targets {
-		first := len(problems)
+		firstOfTarget := len(problems)
 		if p, ok := deliveryProblem(t); ok {
 			problems = append(problems, p)
 		}
@@ -47,17 +47,18 @@ func targetProblems(targets []cluster.S3Target) (problems []cluster.ViewProblem)
 				"either it has missed their deletion, which --remove-extra fixes, or this cluster has lost them, "+
 				"and they are the only copy", t.Name))
 		}
-		about(t.Name, problems[first:]...)
+		about(t.Name, problems[firstOfTarget:]...) // sets their subject in place
 	}
 	return problems
 }
 
 // deliveryProblem reports the first of the reasons why a target lacks changes. It returns false if there is none.
 func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
-	failing, oldest := time.Duration(t.FailingSeconds)*time.Second, time.Duration(t.OldestSeconds)*time.Second
-	isFarBehind := oldest >= backlogPatience
-	// Each leader times the failures anew, so an old backlog also shows that they have lasted.
-	hasLongFailed := failing >= failurePatience || failing > 0 && isFarBehind
+	failingFor := time.Duration(t.FailingSeconds) * time.Second
+	backlogAge := time.Duration(t.OldestSeconds) * time.Second
+	isFarBehind := backlogAge >= backlogPatience
+	// failingFor starts at 0 with each new leader. So a short failure also counts as long if the backlog is old.
+	hasLongFailed := failingFor >= failurePatience || failingFor > 0 && isFarBehind
 	comparisonFails := t.Backlog == 0 && t.LastError != "" // without a backlog, the error is not that of a change
 	switch {
 	case t.BucketGone:
@@ -75,7 +76,7 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 		return withFirstStep(p, "put the missing encryption key back, "+
 			"or give the secret again with weedd s3 target set %s, and --secret-file or --credentials", t.Name), true
 	case hasLongFailed:
-		p = warnProblem(targetBehind, "%s has failed for %v", t.Title(), failing)
+		p = warnProblem(targetBehind, "%s has failed for %v", t.Title(), failingFor)
 		return withFirstStep(p,
 			"remove the cause, and weedd goes on by itself; weedd s3 target test %s tries it now (%s)",
 			t.Name, t.LastError), true
@@ -85,7 +86,7 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 			"remove the cause, and weedd tries them again by itself; weedd s3 target list names one (%s)",
 			t.LastError), true
 	case isFarBehind:
-		p = warnProblem(targetBehind, "%s is %v behind", t.Title(), oldest)
+		p = warnProblem(targetBehind, "%s is %v behind", t.Title(), backlogAge)
 		return withFirstStep(p,
 			"wait while its backlog shrinks; if it grows, the target or the link is too slow for the writes"), true
 	case t.Incomplete && comparisonFails:

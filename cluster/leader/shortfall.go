@@ -20,9 +20,10 @@ type shortfall struct {
 	bytes int64
 }
 
-// fillShortfalls sets ViewNode.Shortfall on a host with the key disks: the bytes that would have no room on the other
-// disks if that node's disk died. It returns the worst loss of one disk, and the worst loss of two if the host is set
-// up for that. A loss whose data would fit on the other disks is left out.
+// fillShortfalls works out, for a cluster that is only the disks of one host, whether the data of a dead disk could be
+// rebuilt on the others. It sets each node's Shortfall: the bytes that would have no room if its disk died. It returns
+// the worst loss of one disk, and the worst loss of two if the host is set up to survive that. A loss whose data would
+// fit is left out.
 func (t *term) fillShortfalls(
 	v *cluster.View, observed placement.View, cat *catalog.Catalog, now time.Time,
 ) (worst []shortfall) {
@@ -57,13 +58,13 @@ func shortfallAfter(observed placement.View, lost ...cluster.NodeID) shortfall {
 // data and room.
 func worstPair(nodes []cluster.ViewNode, observed placement.View) (worst []cluster.NodeID) {
 	bySize := func(a, b cluster.ViewNode) int { return cmp.Compare(sizeOfDisks(a), sizeOfDisks(b)) }
-	largest, most := slices.MaxFunc(nodes, bySize), int64(0)
+	largest, mostBytes := slices.MaxFunc(nodes, bySize), int64(0)
 	for _, n := range nodes {
 		if n.ID == largest.ID {
 			continue
 		}
-		if bytes := placement.ShortfallOfTwo(observed, largest.ID, n.ID); bytes > most {
-			worst, most = []cluster.NodeID{largest.ID, n.ID}, bytes
+		if bytes := placement.ShortfallOfTwo(observed, largest.ID, n.ID); bytes > mostBytes {
+			worst, mostBytes = []cluster.NodeID{largest.ID, n.ID}, bytes
 		}
 	}
 	return worst

@@ -34,9 +34,9 @@ type singleHostCount struct {
 // total returns how many volumes depend on one host.
 func (c *singleHostCount) total() int { return c.single + c.together }
 
-// newSingleHostCount returns a counter of the volumes that depend on one host. If fewer than two hosts are left after
-// the drains, no volume could do better, and it returns the zero value, which counts nothing. If the cluster is the
-// disks of one host, each disk counts as a host.
+// newSingleHostCount returns a counter of the volumes that depend on one host. It numbers the hosts from 1, and notes
+// the host of each node. If the cluster is only the disks of one host, each disk counts as a host. If fewer than two
+// hosts are left after the drains, no volume could do better, and it returns the zero value, which counts nothing.
 func newSingleHostCount(nodes []placement.Node, isOnlyDisks bool) singleHostCount {
 	runningURLs := map[string]bool{}
 	for _, n := range nodes {
@@ -94,22 +94,22 @@ func (c *singleHostCount) add(vol *cluster.ViewVolume) {
 	}
 }
 
-// problems returns one problem for the volumes with a single copy. If there are none, it returns one for the
-// volumes whose copies share a host.
+// problems warns of the volumes that one host down would make unreadable. It returns one problem for the volumes with a
+// single copy. If there are none, it returns one for the volumes whose copies share a host. s3 may be nil.
 func (c *singleHostCount) problems(seen placement.View, s3 *cluster.ViewS3) []cluster.ViewProblem {
 	single, together, collections := c.single, c.together, c.collections
 	switch {
 	case single > 0:
-		lost := "files"
+		dataAtRisk := "files"
 		if s3 != nil && collections[volume.ReservedCollection(s3.Store)] {
-			lost = "objects of S3"
+			dataAtRisk = "objects of S3"
 			if len(collections) > 1 {
-				lost = "files and objects of S3"
+				dataAtRisk = "files and objects of S3"
 			}
 		}
 		p := warnProblem(singleCopies,
 			"one host down would make %s unreadable: %s with files %s replication 000, a single copy",
-			lost, volume.Count(single, "volume"), volume.Agree(single, "has", "have"))
+			dataAtRisk, volume.Count(single, "volume"), volume.Agree(single, "has", "have"))
 		return []cluster.ViewProblem{withReplicationCommands(p, seen, slices.Sorted(maps.Keys(collections)))}
 	case together > 0:
 		p := warnProblem(copiesTogether,
@@ -141,7 +141,7 @@ func dependsOnOneHost(e *volume.Entry, hosts map[volume.NodeID]int) bool {
 // the number of the host for each copy in e.InSync.
 func isReadableWithout(e *volume.Entry, down int, hostOfCopy []int) bool {
 	inShards := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
-	copiesLeft, shardsLeft := 0, uint32(0)
+	copiesLeft, shardsLeft := 0, uint32(0) // shardsLeft has one bit for each shard
 	for i, h := range e.InSync {
 		if hostOfCopy[i] == down {
 			continue
@@ -151,7 +151,7 @@ func isReadableWithout(e *volume.Entry, down int, hostOfCopy []int) bool {
 			shardsLeft |= e.Coding.Shards(h.Copy)
 		}
 	}
-	lacksShards := inShards && bits.OnesCount32(shardsLeft) < e.Coding.Data
+	lacksShards := inShards && bits.OnesCount32(shardsLeft) < e.Coding.Data // so many are needed to read
 	return copiesLeft > 0 && !lacksShards
 }
 
@@ -176,25 +176,26 @@ func withReplicationCommands(p cluster.ViewProblem, seen placement.View, collect
 // The command names single volumes if the collection also has volumes with another replication, which must keep it.
 // The error says why the nodes allow no second copy.
 func replicationCommand(seen placement.View, collection string) (command string, err error) {
-	var ids []string
-	disks, otherPlacements := map[volume.DiskType]bool{}, map[volume.Placement]bool{}
+	var singleCopyIDs []string
+	diskTypes, otherPlacements := map[volume.DiskType]bool{}, map[volume.Placement]bool{}
 	for _, vol := range seen.Volumes {
 		switch spec := vol.Entry.Spec; {
 		case spec.Collection != collection:
 		case spec.Placement.Copies() == 1:
-			ids = append(ids, vol.Entry.Volume.String())
-			disks[spec.Disk] = true
+			singleCopyIDs = append(singleCopyIDs, vol.Entry.Volume.String())
+			diskTypes[spec.Disk] = true
 		default:
 			otherPlacements[spec.Placement] = true
 		}
 	}
-	twoCopies, err := nearestTwoCopies(seen, collection, disks)
+	twoCopies, err := nearestTwoCopies(seen, collection, diskTypes)
 	if err != nil {
 		return "", err
 	}
-	delete(otherPlacements, twoCopies) // volumes that have it already would not change
+	// A command for the whole collection does no harm to the volumes that have this placement already.
+	delete(otherPlacements, twoCopies)
 	if len(otherPlacements) > 0 {
-		return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(ids, ","), twoCopies), nil
+		return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(singleCopyIDs, ","), twoCopies), nil
 	}
 	if strings.HasPrefix(collection, "-") { // it would be read as a flag
 		return fmt.Sprintf("weedd replication -- %s %s", volume.ShellQuote(collection), twoCopies), nil
@@ -202,12 +203,12 @@ func replicationCommand(seen placement.View, collection string) (command string,
 	return fmt.Sprintf("weedd replication %s %s", volume.ShellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
 }
 
-// nearestTwoCopies returns the nearest placement of a second copy that the nodes allow on all the disk types. If they
-// allow none, the error says why the nearest fails.
+// nearestTwoCopies returns a replication with two copies that the nodes allow on all the disk types. It prefers the one
+// that keeps the copies closest together. If they allow none, the error says why the closest fails.
 func nearestTwoCopies(
 	seen placement.View, collection string, disks map[volume.DiskType]bool,
 ) (_ volume.Placement, firstRefusal error) {
-	for _, twoCopies := range []volume.Placement{1, 10, 100} { // on another host, rack, data center
+	for _, twoCopies := range []volume.Placement{1, 10, 100} { // 001, 010, 100: another server, rack, data center
 		err := checkReplicationOn(seen, volume.Spec{Collection: collection, Placement: twoCopies}, disks)
 		if err == nil {
 			return twoCopies, nil
@@ -239,7 +240,7 @@ func soleRoleProblems(v *cluster.View) []cluster.ViewProblem {
 		}
 		return nil
 	}
-	allPortsAreKnown := v.S3.IsServed() && v.S3.IsWhole() // the port of a master that is down is not
+	allPortsAreKnown := v.S3.IsServed() && v.S3.IsWhole() // a master that is down does not tell its port
 	if allPortsAreKnown && len(masterHosts) > 1 {
 		return solePortProblems(v.S3)
 	}

@@ -60,8 +60,8 @@ func (s *spaceState) freeableOn(node volume.NodeID) (byDir map[string]int64) {
 	return byDir
 }
 
-// sum adds up the space on the disks that can take data, and reckons how much new data of spec fits there. A file
-// system that several directories share counts once.
+// sum adds up the space on the disks that can take data, and reckons how much new data of spec fits there. drainOf says
+// which directories of a node are drained, and so do not count.
 func (s *spaceState) sum(
 	nodes []cluster.ViewNode, spec volume.Spec, drainOf func(volume.NodeID) volume.DrainOrder,
 ) (space cluster.ViewSpace) {
@@ -73,6 +73,7 @@ func (s *spaceState) sum(
 			freeable := s.prospect.Freeable[placement.Location{Node: node, Dir: d.Dir}]
 			aboveReserve := max(int64(d.FreeB)-int64(d.MinFreeB), 0)
 			space.Freeable += freeable
+			// Directories on one file system all report its free space, so each gets an equal share of it.
 			space.Available += freeable + aboveReserve/d.Sharers
 		}
 	}
@@ -111,9 +112,10 @@ func usableDisks(
 	return disks
 }
 
-// deletedObjects returns the contents of S3. areRemoved says that the blobs of deleted objects can be removed at once
-// when uploads need their room. s3 may be nil.
-func (t *term) deletedObjects(s3 *cluster.ViewS3) (objects *cluster.S3Contents, areRemoved bool) {
+// deletedObjects says whether deleted objects of S3 can be counted on for room. areRemovable says that their blobs can
+// be removed at once when uploads need it. objects has the totals of S3, with the bytes of those blobs. It is nil if s3
+// is nil, its contents are not known, or automatic compaction is off.
+func (t *term) deletedObjects(s3 *cluster.ViewS3) (objects *cluster.S3Contents, areRemovable bool) {
 	if s3 == nil || s3.Contents == nil || !t.compactsByItself() {
 		return nil, false
 	}
@@ -126,25 +128,26 @@ func (t *term) deletedObjects(s3 *cluster.ViewS3) (objects *cluster.S3Contents, 
 // addDeletedObjects adds to v.Space the room that deleted objects of S3 still take, if it is freed when uploads need
 // it. The volumes count their blobs as live until those are deleted, so v.Space lacks that room.
 func (t *term) addDeletedObjects(v *cluster.View) {
-	objects, areRemoved := t.deletedObjects(v.S3)
-	if !areRemoved {
+	objects, areRemovable := t.deletedObjects(v.S3)
+	if !areRemovable {
 		return
 	}
 	hasNoBlobs := func(g cluster.ViewGroup) bool { return g.Spec.Collection != volume.ReservedCollection(v.S3.Store) }
-	blobs := summary.Total(slices.DeleteFunc(slices.Clone(v.Summary.Groups), hasNoBlobs))
-	if blobs.Degraded > 0 { // a volume that lacks a copy is not compacted
+	s3Volumes := summary.Total(slices.DeleteFunc(slices.Clone(v.Summary.Groups), hasNoBlobs))
+	if s3Volumes.Degraded > 0 { // a volume that lacks a copy is not compacted
 		return
 	}
-	share := shareToDelete(blobs, objects)
-	freed := int64(share * float64(blobs.Disk)) // on the disks, with all copies and shards
-	v.Space.Freeable += freed
-	v.Space.Available += freed
-	v.Space.Even += freed // the part of Available that shards can take
-	// Usable is in bytes of new data, without its further copies or its parity.
-	if v.Space.DataShards > 0 { // it counts whole copies as the shards that they will be
-		v.Space.Usable += int64(share * float64(blobs.Bytes))
+	deletedShare := shareToDelete(s3Volumes, objects)
+	freedBytes := int64(deletedShare * float64(s3Volumes.Disk)) // on the disks, with all copies and shards
+	v.Space.Freeable += freedBytes
+	v.Space.Available += freedBytes
+	v.Space.Even += freedBytes // the part of Available that shards can take
+	// Usable is in bytes of new data, without its further copies or its parity. If data goes into shards, Usable counts
+	// the stored data as shards already, so each deleted byte makes room for one new byte.
+	if goesIntoShards := v.Space.DataShards > 0; goesIntoShards {
+		v.Space.Usable += int64(deletedShare * float64(s3Volumes.Bytes))
 	} else {
-		v.Space.Usable += freed / int64(v.Space.Copies)
+		v.Space.Usable += freedBytes / int64(v.Space.Copies)
 	}
 }
 
@@ -161,12 +164,12 @@ func shareToDelete(blobs cluster.ViewGroup, objects *cluster.S3Contents) float64
 // mainSpec returns the spec for which the status reckons space and survival. That is the spec of S3 while the store
 // has no files by id, and otherwise that with the usual replication.
 func (t *term) mainSpec(cat *catalog.Catalog, v *cluster.View, usual volume.Placement) volume.Spec {
-	ofS3 := volume.ReservedCollection(cat.Metadata().Store)
-	hasFilesByID := func(g cluster.ViewGroup) bool { return g.Spec.Collection != ofS3 && g.Files > g.Deleted }
+	s3Collection := volume.ReservedCollection(cat.Metadata().Store)
+	hasFilesByID := func(g cluster.ViewGroup) bool { return g.Spec.Collection != s3Collection && g.Files > g.Deleted }
 	if !cat.Metadata().IsOpen() || slices.ContainsFunc(v.Summary.Groups, hasFilesByID) {
 		return volume.Spec{Placement: usual}
 	}
-	return volume.Spec{Collection: ofS3, Placement: cat.Replication(ofS3, t.opt.DefaultReplication)}
+	return volume.Spec{Collection: s3Collection, Placement: cat.Replication(s3Collection, t.opt.DefaultReplication)}
 }
 
 // nearlyFullProblems warns when nine tenths of what uploads can fill are taken.
@@ -174,12 +177,13 @@ func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
 	if !isSpaceKnown(v) {
 		return nil
 	}
-	taken := -v.Space.Freeable // what compactions can free does not count
+	takenBytes := -v.Space.Freeable // what compactions can free does not count
 	for _, dir := range v.Summary.Dirs {
-		taken += dir.Disk
+		takenBytes += dir.Disk
 	}
-	left := v.Space.OnDisks(v.Space.Usable)
-	if hasATenthLeft := left >= taken/9; hasATenthLeft { // one tenth is a ninth of the other nine
+	leftBytes := v.Space.OnDisks(v.Space.Usable) // with all copies or shards, like takenBytes
+	// With nine tenths taken, the tenth that is left is a ninth of what is taken.
+	if hasATenthLeft := leftBytes >= takenBytes/9; hasATenthLeft {
 		return nil
 	}
 	p := warnProblem(nearlyFull, "the store is nearly full: uploads will be refused after about %s more",
@@ -207,8 +211,9 @@ func isSpaceKnown(v *cluster.View) bool {
 	return nodes >= v.Space.Copies
 }
 
-// fullSoonProblems warns about a month before the store is full. Other problems of space or disks do not suppress this
-// warning, so that it does not come and go with them.
+// fullSoonProblems warns about a month before the store is full. If a surge, the much faster growth of the last week,
+// is what would fill it, the warning says so. Other problems of space or disks do not suppress this warning, so that it
+// does not come and go with them.
 func (t *term) fullSoonProblems(v *cluster.View) []cluster.ViewProblem {
 	if t.opt.Forecast == nil {
 		return nil

@@ -54,19 +54,19 @@ type copyFailures struct {
 }
 
 // noteFailedCopies counts for each volume how often its new copies have failed. Copies that fail in the same round
-// count once. Every round must call it, because the round then removes the failed copies.
+// count once. Every round must call it before it proposes its steps, because those remove the failed copies.
 func (s *stallMonitor) noteFailedCopies(view placement.View) {
 	for i := range view.Volumes {
 		vol := &view.Volumes[i]
-		known := s.failed[vol.Entry.Volume]
-		failed, whyNew := failedJoiningCopies(vol, known.copies)
-		if whyNew == "" {
+		earlier := s.failed[vol.Entry.Volume]
+		failed, newFailure := failedJoiningCopies(vol, earlier.copies)
+		if newFailure == "" { // none has failed, or all were counted in an earlier round
 			continue
 		}
 		if s.failed == nil {
 			s.failed = map[volume.ID]copyFailures{}
 		}
-		s.failed[vol.Entry.Volume] = copyFailures{copies: failed, why: whyNew, count: known.count + 1}
+		s.failed[vol.Entry.Volume] = copyFailures{copies: failed, why: newFailure, count: earlier.count + 1}
 	}
 }
 
@@ -98,7 +98,7 @@ func (s *stallMonitor) trackTasks(tasks []placement.CopyTask, now time.Time) {
 	for _, task := range s.tasks {
 		lastProgress[task.Volume] = task.progress
 	}
-	failed := map[volume.ID]copyFailures{}
+	keptFailures := map[volume.ID]copyFailures{}
 	s.tasks = nil
 	for _, task := range tasks {
 		progress := lastProgress[task.Volume].updated(task.Progress, now)
@@ -106,11 +106,11 @@ func (s *stallMonitor) trackTasks(tasks []placement.CopyTask, now time.Time) {
 			progress.since = now
 		}
 		if failures, ok := s.failed[task.Volume]; ok {
-			failed[task.Volume] = failures
+			keptFailures[task.Volume] = failures
 		}
 		s.tasks = append(s.tasks, trackedTask{CopyTask: task, progress: progress})
 	}
-	s.failed = failed
+	s.failed = keptFailures
 }
 
 // trackDrops notes since when each drain that has moved all its copies has had the same number of old ones to drop.
@@ -128,14 +128,14 @@ func (s *stallMonitor) trackDrops(drains []cluster.ViewDrain, now time.Time) {
 // whyStalled says why a task counts as stalled: more than two of its new copies have failed, or it has not
 // advanced for copyStallAfter. Failures are counted because each failed copy is replaced silently, which looks
 // like progress. It returns "" for a task that advances, or that no node can take.
-func (s *stallMonitor) whyStalled(w trackedTask, now time.Time) string {
-	switch f := s.failed[w.Volume]; {
-	case w.Blocked != "":
+func (s *stallMonitor) whyStalled(task trackedTask, now time.Time) string {
+	switch failures := s.failed[task.Volume]; {
+	case task.Blocked != "":
 		return ""
-	case f.count > 2:
-		return fmt.Sprintf("%d new copies have failed; %s", f.count, f.why)
-	case now.Sub(w.progress.since) >= copyStallAfter:
-		return w.Why
+	case failures.count > 2:
+		return fmt.Sprintf("%d new copies have failed; %s", failures.count, failures.why)
+	case now.Sub(task.progress.since) >= copyStallAfter:
+		return task.Why
 	}
 	return ""
 }
@@ -146,7 +146,7 @@ func (s *stallMonitor) whyStalled(w trackedTask, now time.Time) string {
 func (s *stallMonitor) problems(
 	drains []cluster.ViewDrain, adv *adviser, nodesStable bool, now time.Time,
 ) (out []cluster.ViewProblem) {
-	stuckProblem := errorProblem
+	stuckProblem := errorProblem // makes the problem of work without a destination
 	if !nodesStable {
 		stuckProblem = warnProblem
 	}

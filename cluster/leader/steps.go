@@ -13,8 +13,9 @@ import (
 	"weedd/volume"
 )
 
-// proposeSteps proposes steps in as few commands as they fit in: first the deletions of
-// volumes, then the changes. It gives new copies their ids.
+// proposeSteps proposes steps in as few commands as they fit in: first the deletions of volumes, then the changes.
+// Volumes that are forgotten, which means given up as lost, are deleted by a command of their own. If a deletion fails,
+// the rest is left to the next round. It gives new copies their ids.
 func (t *term) proposeSteps(steps []placement.Step) {
 	deleted, forgotten := catalog.Delete{}, catalog.Delete{Forget: true}
 	var whyDeleted string // the log has only the reason of the last deletion

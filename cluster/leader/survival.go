@@ -9,9 +9,9 @@ import (
 	"weedd/volume"
 )
 
-// survival returns View.Survives, which says what loss of disks a cluster on one host survives. It returns "" for
-// several hosts, and for a host without the key disks whose data all has several copies. v must have its totals.
-// usual is the replication of the next uploads.
+// survival returns the text of View.Survives, which says what loss of disks a cluster on one host can bear. It returns
+// "" for several hosts. A host that does not run one node per disk (v.Disks is nil) gets a text only if some data has a
+// single copy. v must have its totals. usual is the replication of the next uploads.
 func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 	if !v.IsOneHost() {
 		return ""
@@ -19,7 +19,7 @@ func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 	uploadsGetOneCopy := usual.Copies() == 1
 	if v.Disks != nil {
 		dependsOnOneDisk := uploadsGetOneCopy || counted.singleHost.total() > 0
-		bearableLosses := min(usual.Copies()-1, counted.bearable)
+		bearableLosses := min(usual.Copies()-1, counted.bearable) // of future volumes, and of those that exist
 		return survivalOfDisks(v, dependsOnOneDisk, bearableLosses)
 	}
 	hasOneCopy := func(g cluster.ViewGroup) bool { return g.Spec.Placement.Copies() == 1 }
@@ -30,14 +30,15 @@ func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 	return ""
 }
 
-// survivalOfHosts says whether the cluster survives the loss of any one host, or else the first reason why not. v must
-// have its totals. It returns "" if there is no volume server, or v.Survives has the answer.
-func survivalOfHosts(v *cluster.View, usual volume.Placement, depending singleHostCount) string {
+// survivalOfHosts says whether the cluster survives the loss of any one host, or else the first reason why not. usual
+// is the replication of the next uploads, and singleHost counts the volumes that depend on one host. v must have its
+// totals. It returns "" if there is no volume server, or v.Survives has the answer.
+func survivalOfHosts(v *cluster.View, usual volume.Placement, singleHost singleHostCount) string {
 	cannotVote := func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive }
-	voters := slices.DeleteFunc(slices.Clone(v.Masters), cannotVote)
-	hasNoSecondHost := depending.hosts == nil
-	dependsOnOneHost := usual.Copies() == 1 || hasNoSecondHost || depending.total() > 0
-	switch lacking := v.Summary.NotWhole; {
+	workingVoters := slices.DeleteFunc(slices.Clone(v.Masters), cannotVote)
+	hasNoSecondHost := singleHost.hosts == nil
+	dependsOnOneHost := usual.Copies() == 1 || hasNoSecondHost || singleHost.total() > 0
+	switch incompleteVolumes := v.Summary.NotWhole; {
 	case len(v.Nodes) == 0 || v.Survives != "":
 		return ""
 	case v.IsOneHost():
@@ -46,13 +47,13 @@ func survivalOfHosts(v *cluster.View, usual volume.Placement, depending singleHo
 		return "not every lost host: some data is kept on only one"
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
-	case spareMasters(v, voters) < mostOnOneHost(voters):
+	case spareMasters(v, workingVoters) < mostOnOneHost(workingVoters):
 		return "not every lost host: too few masters would be left, so uploads and S3 would stop"
 	case hostsShareAMachine(v.Nodes):
 		return "perhaps not every lost host: nodes with different addresses run on the same machine"
-	case lacking > 0:
+	case incompleteVolumes > 0:
 		return fmt.Sprintf("perhaps no further host yet: %s %s copies or shards",
-			volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
+			volume.Count(incompleteVolumes, "volume"), volume.Agree(incompleteVolumes, "lacks", "lack"))
 	}
 	return "the loss of any one host"
 }
@@ -74,7 +75,7 @@ func hostsShareAMachine(nodes []cluster.ViewNode) bool {
 	hostOfMachine := map[string]string{}
 	for _, n := range nodes {
 		for _, d := range n.Disks {
-			machine, _, isKnown := strings.Cut(d.Device, "/")
+			machine, _, isKnown := strings.Cut(d.Device, "/") // it reads BOOT/NAME, and BOOT names the running kernel
 			if !n.Alive || !isKnown {
 				continue
 			}
@@ -87,9 +88,9 @@ func hostsShareAMachine(nodes []cluster.ViewNode) bool {
 	return false
 }
 
-// survivalOfDisks says that a host with the key disks survives the loss of any one or two, or else the first reason why
-// it does not. dependsOnOne says that some data is on a single disk. bearable is how many further losses all volumes
-// survive, including those that will be created.
+// survivalOfDisks says that a host with one node per disk survives the loss of any one or two disks, or else the first
+// reason why it does not. dependsOnOne says that some data is on a single disk. bearable is how many further losses all
+// volumes survive, including those that will be created.
 func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 	if why := whyDisksCannotBeSpared(v, dependsOnOne); why != "" {
 		return why
@@ -99,6 +100,7 @@ func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
 	if !v.Disks.SurvivesTwo {
 		return survivalOfOne(v, len(voters))
 	}
+	// The service needs a majority of the masters, and enough disks to take an upload. Count the disks beyond that.
 	const disksPerUpload = 2
 	serviceSpares := min(spareMasters(v, voters), countWritableDisks(v)-disksPerUpload)
 	return survivalOfTwo(v, bearable, serviceSpares)
@@ -165,16 +167,16 @@ func survivalOfOne(v *cluster.View, voters int) string {
 		return "not every dead disk yet: a copy of the metadata is not up to date"
 	case v.S3 != nil && slices.ContainsFunc(v.S3.Members, isFull):
 		return "not every dead disk: one with the metadata is full, so the loss of another would stop all uploads"
-	case doubtOf(v.Disks) != "":
-		return doubtOf(v.Disks)
+	case whyLossMayCostData(v.Disks) != "":
+		return whyLossMayCostData(v.Disks)
 	case hasFaultyDisk:
 		return "any one further disk, not this host"
 	}
 	return "any one disk, not this host"
 }
 
-// doubtOf says why the loss of a disk may cost data although all copies are there; "" if it cannot.
-func doubtOf(disks *cluster.HostDisks) string {
+// whyLossMayCostData says why the loss of a disk may cost data although all copies are there; "" if it cannot.
+func whyLossMayCostData(disks *cluster.HostDisks) string {
 	if disks.AcceptsOneCopy {
 		return "not every dead disk: master.require_two_copies is off, so a write may be acknowledged with one copy"
 	}
@@ -185,8 +187,9 @@ func doubtOf(disks *cluster.HostDisks) string {
 	return ""
 }
 
-// survivalOfTwo says how many further disks a host can lose that is set up to lose two, and why if they are fewer.
-// dataSpares is how many losses all data survives. serviceSpares is after how many uploads and the metadata still work.
+// survivalOfTwo is for a host that is set up to lose two disks. It says how many it can lose now, and the reason if
+// they are fewer. dataSpares is how many disks can be lost without losing data. serviceSpares is how many can be lost
+// without stopping uploads or the metadata.
 func survivalOfTwo(v *cluster.View, dataSpares, serviceSpares int) string {
 	hasFaultyDisk, lacksCopies := len(v.Disks.Faulty()) > 0, v.Summary.NotWhole > 0
 	survivesTwo := dataSpares >= 2 && serviceSpares >= 2
@@ -196,8 +199,8 @@ func survivalOfTwo(v *cluster.View, dataSpares, serviceSpares int) string {
 	case serviceSpares <= 0:
 		return "not every further disk: all data has a copy to spare, but the metadata has none, " +
 			"and the loss of one more would stop the store"
-	case doubtOf(v.Disks) != "":
-		return doubtOf(v.Disks)
+	case whyLossMayCostData(v.Disks) != "":
+		return whyLossMayCostData(v.Disks)
 	case survivesTwo && hasFaultyDisk:
 		return "any two further disks, not this host"
 	case survivesTwo:

@@ -94,7 +94,8 @@ func serversOfLostClusters(cat *catalog.Catalog, members []cluster.Node) (server
 }
 
 // takeoverProblems reports the masters of earlier clusters, and the volumes and nodes that wait for weedd takeover. No
-// takeover is advised while a master may have survived.
+// takeover is advised while a master may have survived. view has the reports of the nodes, members is what gossip knows
+// of them, and shown is the status that is being made.
 func takeoverProblems(
 	cat *catalog.Catalog, view placement.View, members []cluster.Node, shown *cluster.View,
 ) []cluster.ViewProblem {
@@ -152,7 +153,8 @@ func adviseOnTakeover(
 	if canTakeVolumes || len(leftBehind.clusters) > 0 {
 		return withTakeoverCommand(p, placement.PlanTakeover(view, placement.Lost{}), shown)
 	}
-	// The command would change nothing. So each of the nodes has an unknown copy, for which Left has a line.
+	// The command would change nothing. No node belongs to a lost cluster, so each is listed for an unknown copy, and
+	// the plan's Left says why that cannot be taken over.
 	p.What += "; " + describeLeftCopy(view, leftBehind.nodes[0], ifAllLost.Left)
 	return withFirstStep(p, "bring back the missing disks, if there are any; "+
 		"or move the volume's files out of that directory, and restart weedd there")
@@ -201,9 +203,10 @@ func lostDisks(host *cluster.HostDisks) string {
 	return cmp.Or(strings.Join(paths, ","), "removed-disk")
 }
 
-// checkNumberClash returns an error if a node of a lost cluster has a volume whose number this cluster has used for
-// another volume. After a takeover, that node's copy would be dropped as a left-over. It also fails if these masters
-// are older than a takeover that has happened already.
+// checkNumberClash returns an error if a takeover would be unsafe, with what the operator should do. There are two
+// cases. These masters may be older than a takeover of their volumes by another cluster. Or a node of a lost cluster
+// may have a volume whose number this cluster has used for another volume. After a takeover, that node's copy would be
+// dropped as a left-over.
 func checkNumberClash(cat *catalog.Catalog, view placement.View, members []cluster.Node, leftBehind remains) error {
 	if n, found := nodeOfLaterCluster(cat, members); found {
 		return fmt.Errorf("stop node %s, or give its disks to masters with empty data directories: "+
@@ -222,8 +225,9 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 		if !inLostCluster[s.Node] || !numberIsUsed {
 			continue
 		}
-		// After a takeover, a node may merely come late, with another copy of a volume that was taken over.
-		if isSameVolume := cat.Inherited().BeganWithTakeover() && !s.Deleted; !isSameVolume {
+		// If this cluster began with a takeover, the node may merely come late, with another copy of a volume that was
+		// taken over. That is no clash, unless the volume has been deleted since.
+		if isLateCopy := cat.Inherited().BeganWithTakeover() && !s.Deleted; !isLateCopy {
 			return fmt.Errorf("stop node %s, or give its disks to masters with empty data directories: "+
 				"it belongs to another cluster, and both have used the volume number %d", s.Node, s.Report.Volume)
 		}
@@ -235,7 +239,8 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 // shows that these masters were restored from a snapshot which is older than a takeover of their volumes.
 func nodeOfLaterCluster(cat *catalog.Catalog, members []cluster.Node) (_ cluster.Node, found bool) {
 	if hasTakenOver := cat.Inherited().FirstKey != 0; hasTakenOver {
-		return cluster.Node{}, false // the node may be what was restored, with the id of the earlier cluster
+		// Such a node proves nothing here: it may itself be back from a snapshot, with the earlier cluster's id.
+		return cluster.Node{}, false
 	}
 	for _, n := range members {
 		hasJoinedAnother := n.Alive && isOfOtherCluster(cat, n)
@@ -277,14 +282,15 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	if err := checkNumberClash(cat, view, members, leftBehind); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
 	}
+
 	disks := t.opt.Disks()
-	without := withNodesOfFaultyDisks(op.Without, disks)
+	lostNames := withNodesOfFaultyDisks(op.Without, disks)
 	names := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: disks}.Names()
 	out.Servers = leftBehind.serverNames(names)
-	plan := placement.PlanTakeover(view, resolveLostHosts(without, view.Nodes))
+	plan := placement.PlanTakeover(view, resolveLostHosts(lostNames, view.Nodes))
 	cmd := catalog.Command{TakeOver: &catalog.TakeOver{
 		Clusters: leftBehind.clusters,
-		Above:    t.topo.HighestID(maxForeignID),
+		Above:    t.topo.HighestID(maxForeignID), // new volumes get numbers above those on the disks
 		Born:     t.opt.Now().Unix(),
 	}}
 	for _, v := range plan.Volumes {
@@ -294,6 +300,7 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	plan.Waits = append(plan.Waits, leftBehind.whyNodesCannotJoin(members, cat.ClusterID(), cmd.Version())...)
 	out.Clusters = leftBehind.clusters
 	out.Waits, out.Left = firstLinesByName(plan.Waits, names), firstLinesByName(plan.Left, names)
+
 	if mustWait := len(out.Waits) > 0; mustWait || op.DryRun || out.Nothing() {
 		return cluster.Outcome{TakeOver: out}, nil
 	}
@@ -317,8 +324,8 @@ func (e remains) serverNames(names cluster.Names) (servers []string) {
 }
 
 // withNodesOfFaultyDisks translates the names that an operator has declared lost: the path of a faulty disk becomes the
-// id of its node. The path of a working disk is left as it is. It then fits no node, and so counts as the lost disk
-// that was at that path before.
+// id of its node. The path of a working disk is left as it is. It then fits no node, so resolveLostHosts counts it as
+// one unknown loss: the disk that was at that path before.
 func withNodesOfFaultyDisks(names []string, disks *cluster.HostDisks) []string {
 	names = slices.Clone(names)
 	for _, d := range disks.Faulty() {
@@ -384,9 +391,9 @@ func resolveLostHosts(without []string, nodes []placement.Node) (lost placement.
 	return lost
 }
 
-// meansNode reports whether name, which an operator has declared lost, means the node n. It does if it is the id of n.
-// It also does if it is the URL or the host of n, unless n runs at the address of a node that is down and may
-// return.
+// meansNode reports whether name, which an operator has declared lost, means the node n. It does if it is the id, the
+// URL or the host of n. The exception is a running node that has the URL of one that is down and was not replaced: that
+// address then means the node that is down.
 func meansNode(name string, n placement.Node, nodes []placement.Node) bool {
 	if name == "" {
 		return false

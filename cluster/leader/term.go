@@ -155,7 +155,7 @@ func (t *term) runRounds() {
 	for t.ctx.Err() == nil {
 		cat, catalogChanged := t.opt.Log.Catalog()
 		members, gossipChanged := t.opt.Gossip.Watch()
-		observed := t.observed.Wait()
+		observed := t.observed.Wait() // does not block; taken first, so that a report during the round is not missed
 		t.topo.SetMembers(members)
 		t.absences.noteAlive(members, time.Now())
 		t.floating.update(members, time.Now())
@@ -169,37 +169,43 @@ func (t *term) runRounds() {
 	}
 }
 
-// awaitRound waits until the next round should begin, or the term ends. That is at the time due, or a short
-// delay after one of the signals, so that changes which come together are decided together. A minor change of
-// a volume, such as its growth, only brings the round forward to roundInterval after the last one.
+// awaitRound waits until the next round should begin, or the term ends. If a signal calls for a round before the time
+// due, it waits only a short delay more, so that changes which come together are decided together.
 func (t *term) awaitRound(due time.Time, catalogChanged, gossipChanged, observed <-chan struct{}) {
+	if gotSignal := t.awaitSignal(due, catalogChanged, gossipChanged, observed); gotSignal {
+		t.cadence.changedAt = time.Now()
+		pace.Sleep(t.ctx, t.cadence.roundDelay())
+	}
+}
+
+// awaitSignal waits for one of the three channels, or for a request for volumes, and then returns true. It returns
+// false if the term ends or the time due comes first. A minor change of a volume, such as its growth, is no signal, but
+// resets that time to roundInterval after the last round began. The time is always at least one roundDelay away when it
+// is set.
+func (t *term) awaitSignal(due time.Time, catalogChanged, gossipChanged, observed <-chan struct{}) bool {
 	timer := time.NewTimer(max(time.Until(due), t.cadence.roundDelay()))
 	defer timer.Stop()
 	volumeChanged := t.agenda.Changed()
 	for {
 		select {
-		case <-t.ctx.Done():
-			return
-		case <-timer.C:
-			return
-		case <-volumeChanged:
-			volumeChanged = nil // the channel stays closed, and would fire again
-			t.cadence.changedAt = time.Now()
-			regularRound := t.cadence.roundAt.Add(roundInterval)
-			timer.Reset(max(time.Until(regularRound), t.cadence.roundDelay()))
-			continue
 		case <-catalogChanged:
+			return true
 		case <-gossipChanged:
+			return true
 		case <-observed:
+			return true
 		case <-t.growQueue.Added():
-		}
-		t.cadence.changedAt = time.Now()
-		timer.Reset(t.cadence.roundDelay())
-		select {
+			return true
 		case <-t.ctx.Done():
+			return false
 		case <-timer.C:
+			return false
+		case <-volumeChanged:
+			volumeChanged = nil // only the first change counts, or a stream of them could put the round off for ever
+			t.cadence.changedAt = time.Now()
+			regularRoundAt := t.cadence.roundAt.Add(roundInterval)
+			timer.Reset(max(time.Until(regularRoundAt), t.cadence.roundDelay()))
 		}
-		return
 	}
 }
 
@@ -214,7 +220,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 	if t.room.noteDisks(view.Nodes, now) { // a disk has become full, and a survey finds out whether room is coming
 		t.cadence.requestSurvey()
 	}
-	survey := t.cadence.beginRound(len(cat.Volumes()), now)
+	isSurvey := t.cadence.beginRound(len(cat.Volumes()), now)
 	steps := t.rebuilds.deferNewCopies(placement.Reconcile(view, t.currentSettings()), cat, now)
 	// These monitors feed weedd status. They run before the steps, which remove the copies that have failed.
 	t.progress.noteFailedCopies(view)
@@ -225,7 +231,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 		cat, _ = t.opt.Log.Catalog()
 		view = t.agenda.View(cat, now)
 	}
-	queued := t.growQueue.takeWaiting()
+	growRequests := t.growQueue.takeWaiting()
 	if len(steps) > 0 {
 		t.noteAbandonedVolumes(steps, cat, now)
 		t.conversions.noteOutcomes(steps, now)
@@ -237,22 +243,22 @@ func (t *term) runRound(cat *catalog.Catalog) {
 			refresh()
 		}
 	}
-	for _, waiter := range queued {
+	for _, waiter := range growRequests {
 		ids, err := t.serveGrow(view, waiter.req)
 		waiter.done <- growResult{ids, err}
 		if len(ids) > 0 {
 			refresh()
 		}
 	}
-	if survey {
+	if isSurvey {
 		mayMove := len(steps) == 0 // balancing waits for all other work
 		t.runSurvey(t.agenda.WholeView(cat, now), mayMove, now)
 	}
 	t.progress.update(view, t.currentSettings(), cat.Drains(), now)
 	t.leftOvers.update(view, t.opt.Placement)
-	growing := t.growAhead(cat, view, now)
-	if isSteady := !growing && t.agenda.SteadyUntil().After(now); !isSteady { // rounds must go on
-		t.cadence.changedAt = now
+	mayGrowMore := t.growAhead(cat, view, now)
+	if isSteady := !mayGrowMore && t.agenda.SteadyUntil().After(now); !isSteady {
+		t.cadence.changedAt = now // keeps the rounds frequent, as after a change
 	}
 }
 
@@ -264,8 +270,9 @@ func (t *term) currentSettings() placement.Settings {
 	return settings
 }
 
-// runSurvey begins compactions, conversions and, if mayMove is set, moves. view has all volumes.
-// It asks for the next survey soon while such work is under way.
+// runSurvey does the part of a round that needs all volumes, which view has. It renews the forecasts of space, and
+// begins compactions, conversions and, if mayMove is set, moves. It asks for the next survey soon while such work is
+// under way.
 func (t *term) runSurvey(view placement.View, mayMove bool, now time.Time) {
 	t.surveySpace(view, now)
 	t.surveyRoom(view, now)

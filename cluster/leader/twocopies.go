@@ -19,8 +19,9 @@ const placePatience = 2 * time.Second
 
 var errLagging = fmt.Errorf("%w: the node that could take a second copy is catching up", volume.ErrUnavailable)
 
-// refuseTwoCopies returns the answer to a request for two copies whose attempt has failed with err, or nil if the
-// request should wait. It waits only for a cause that may soon pass, and for placePatience at most.
+// refuseTwoCopies decides the answer to a request for a volume with two copies, or three, whose attempt has failed with
+// err. It returns the error for the caller, or nil if the request should go on waiting. It waits only if the copies
+// lack a place for a cause that may soon pass, and only while that shortage is younger than placePatience.
 func (t *term) refuseTwoCopies(wanted place, err error) error {
 	isTemporary := volume.IsAny(err, errLagging, errGrowBackoff, errFreeingSlots, volume.ErrRoomComing)
 	lacksPlace := isTemporary || volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable)
@@ -34,7 +35,7 @@ func (t *term) refuseTwoCopies(wanted place, err error) error {
 		return nil
 	case !t.topo.AllReported() && t.provesDeposed(): // the missing nodes may report to a new leader
 		return &cluster.NotLeaderError{}
-	case errors.Is(err, volume.ErrUnavailable): // masters would retry this error, so it is replaced
+	case errors.Is(err, volume.ErrUnavailable): // the calling master would retry this error, but the wait is over
 		return fmt.Errorf("%w now: %v", volume.ErrUnsatisfiable, err)
 	}
 	return err

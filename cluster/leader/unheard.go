@@ -26,7 +26,7 @@ func (a *adviser) withUnheardServers(problems []cluster.ViewProblem, leaderIsNew
 		}
 	}
 	for i, p := range problems {
-		advisesLoss := isOfType(p, giveUpData...) && p.Command != startCommand
+		advisesLoss := isOfType(p, giveUpData...) && p.Command != startCommand // starting a server loses nothing
 		if len(unheard) == 0 || !advisesLoss {
 			continue
 		}

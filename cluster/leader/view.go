@@ -128,7 +128,8 @@ func (r *rendering) fillServers() {
 	r.wrongKey.clearPlannedStops(r.view)
 }
 
-// fillVolumes adds the totals of all volumes, and the page of them that q asks for.
+// fillVolumes adds the totals of all volumes, and the page of them that q asks for. It keeps for the later steps what
+// the nodes report (r.observed), the same usually without the healthy volumes (r.troubled), and the counts.
 func (r *rendering) fillVolumes(q cluster.ViewQuery) {
 	v := r.view
 	r.foreign = r.t.adopter.foreignVolumes(r.cat)
@@ -140,6 +141,7 @@ func (r *rendering) fillVolumes(q cluster.ViewQuery) {
 	v.Volumes, v.Foreign, v.Summary = r.counted.page.Volumes, r.counted.page.Foreign, r.counted.page.Summary
 	if v.IsOnlyDisks() {
 		v.Disks = new(*v.Disks) // other views may share it
+		// Widest is the most disks that one volume needs.
 		v.Disks.Widest = min(r.counted.widest, len(v.Disks.Members()))
 	}
 }
@@ -184,7 +186,8 @@ func (r *rendering) fillProblems(adv *adviser) {
 	t.s3Doubts.fillView(v, troubled)
 	lostDecisions := t.lostDecisions.problems(v, now)
 	if _, superseded := nodeOfLaterCluster(cat, members); superseded {
-		// No recovery helps, because the nodes know far higher versions of the entries. takeoverProblems has advice.
+		// Another cluster has taken over the volumes of these masters. The advice to recover would not help, because
+		// the nodes know far higher versions of the entries. takeoverProblems has better advice.
 		lostDecisions = nil
 	}
 
@@ -239,7 +242,9 @@ func (r *rendering) reviseAdvice(adv *adviser) {
 	adviseOnUnusedFiles(v.Problems)
 }
 
-// fillWork adds the work under way to the view of adv, and returns the problems of work that does not advance.
+// fillWork adds the work under way to the view of adv: repairs, drains, conversions, moves, adoptions, and left-over
+// copies. It also sets the oldest release that can run this cluster. It returns the problems of work that does not
+// advance.
 func (t *term) fillWork(adv *adviser) (stalledCopying, stuckConversions []cluster.ViewProblem) {
 	v, cat := adv.view, adv.catalog
 	stalledCopying = t.progress.fillView(v, adv)
@@ -271,9 +276,9 @@ func (t *term) spaceProblems(adv *adviser, usual volume.Placement, now time.Time
 func (t *term) observe(
 	cat *catalog.Catalog, v *cluster.View, q cluster.ViewQuery, now time.Time,
 ) (placement.View, *census) {
-	young := now.Sub(t.began) < startupGrace
+	leaderIsNew := now.Sub(t.began) < startupGrace
 	disksNeedAdvice := len(cat.Drains()) > 0 || slices.ContainsFunc(v.Nodes, hasDiskTrouble)
-	if !young && !disksNeedAdvice {
+	if !leaderIsNew && !disksNeedAdvice {
 		observed := t.topo.ViewWithoutVolumes(cat, now)
 		cached := t.censuses.find(observed, v, q)
 		volumesAreQuiet := cached != nil && cached.isQuiet()
@@ -282,7 +287,7 @@ func (t *term) observe(
 		}
 	}
 	observed := t.topo.View(cat, now)
-	if young { // no round may have done this yet, and the status would show no drain
+	if leaderIsNew { // no round may have done this yet, and the status would show no drain
 		t.progress.update(observed, t.currentSettings(), cat.Drains(), now)
 		t.trackMoves(observed, now)
 	}
@@ -393,13 +398,13 @@ func replaceNodeIDs(v *cluster.View, names *strings.Replacer) {
 	}
 }
 
-// volumeProblem returns the most severe problem of one volume; shown is that volume in the
-// view.
+// volumeProblem returns the most severe problem of one volume, or false if it has none that is reported here. vol and
+// shown are the same volume: as the planner sees it, and as operators do, with the state of each copy.
 func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.ViewProblem, bool) {
 	e := vol.Entry
-	available, of := shown.Available()
-	copies := func() string {
-		return fmt.Sprintf("%d of %s available%s", available, volume.Count(of, "copy"), describeUnavailable(shown))
+	available, wanted := shown.Available()
+	describeCopies := func() string {
+		return fmt.Sprintf("%d of %s available%s", available, volume.Count(wanted, "copy"), describeUnavailable(shown))
 	}
 	usable := available + shown.Count(cluster.CopyUnheard) // a copy that is not reported yet is presumed to work
 	isAbsentPrimary := func(c cluster.ViewCopy) bool { return c.Node == e.Primary && c.State == cluster.CopyAway }
@@ -410,18 +415,20 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 		return cluster.ViewProblem{}, false
 	case e.State == volume.StateNew && e.Adopted():
 		return adoptionProblem(vol), true
-	case e.State == volume.StateNew:
+	case e.State == volume.StateNew: // its copies are still being created
 		return cluster.ViewProblem{}, false
 	case usable == 0:
 		return errorProblem(volumeUnreadable,
 			"volume %d: %s; waiting for a copy that is in sync; weedd explain %[1]d has the details",
-			e.Volume, copies()), true
+			e.Volume, describeCopies()), true
 	case slices.ContainsFunc(shown.Copies, isAbsentPrimary):
-		return errorProblem(primaryDown, "volume %d: %s; node %s is its primary", e.Volume, copies(), e.Primary), true
+		return errorProblem(primaryDown, "volume %d: %s; node %s is its primary",
+			e.Volume, describeCopies(), e.Primary), true
 	case usable < e.MinCopies():
-		return errorProblem(volumeUnwritable, "volume %d: %s; writing needs %d", e.Volume, copies(), e.MinCopies()), true
+		return errorProblem(volumeUnwritable, "volume %d: %s; writing needs %d",
+			e.Volume, describeCopies(), e.MinCopies()), true
 	case shown.Degraded():
-		return warnProblem(volumeDegraded, "volume %d: %s", e.Volume, copies()), true
+		return warnProblem(volumeDegraded, "volume %d: %s", e.Volume, describeCopies()), true
 	case e.State == volume.StateReadOnly && e.Restoring == nil: // with all its copies, so it waits only for an operator
 		p := infoProblem(volumeReadOnly, "volume %d is read-only", e.Volume)
 		return withCommand(p, "", "weedd readonly --undo", e.Volume.String()), true
@@ -455,8 +462,8 @@ func (a *adviser) damagedRecordProblems(
 	if !hasDamage || r.Unrepairable { // rewriteProblems reports shards that cannot be repaired
 		return nil
 	}
-	isAnother := func(h volume.Holder) bool { return h.Node != node }
-	if r.State == volume.CopyFailed && slices.ContainsFunc(e.InSync, isAnother) {
+	isOnOtherNode := func(h volume.Holder) bool { return h.Node != node }
+	if r.State == volume.CopyFailed && slices.ContainsFunc(e.InSync, isOnOtherNode) {
 		return nil // a failed copy accepts no repair, so the other copy may well have the files intact
 	}
 	p := errorProblem(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired",
@@ -488,13 +495,14 @@ func (a *adviser) adviseOnGoodBytes(
 	return p, false
 }
 
-// adviseOnLostRecords adds advice to the problem p of damaged records for which no good bytes are known. If all of them
-// are blobs that the check of S3's objects reports, p is dropped, unless they keep a new copy from joining.
+// adviseOnLostRecords adds advice to p, the problem of damaged records in the copy r on node, for which no good bytes
+// are known. The advice depends on whether the report names their files. If it names all, and they are blobs that the
+// check of S3's objects reports, p is dropped, unless they keep a new copy from joining.
 func (a *adviser) adviseOnLostRecords(
 	p cluster.ViewProblem, node volume.NodeID, r *volume.CopyReport, e *volume.Entry,
 ) []cluster.ViewProblem {
-	ids := strings.Fields(r.BadFiles)
-	if len(ids) == 0 {
+	fileIDs := strings.Fields(r.BadFiles)
+	if len(fileIDs) == 0 {
 		p.What += "; /admin/scrub on that node has the details"
 		p = withFirstStep(p,
 			"delete the files that it names, or upload them again; if it names none, see limit 17 in LIMITS.md")
@@ -502,11 +510,12 @@ func (a *adviser) adviseOnLostRecords(
 		p = withCommand(p, url, "weedd volume check --server", url, "--volume", r.Volume.String())
 		return []cluster.ViewProblem{p}
 	}
-	if allAreNamed := len(ids) == r.Damaged; allAreNamed && a.isLeftToMetadata(e) {
+	if allAreNamed := len(fileIDs) == r.Damaged; allAreNamed && a.isLeftToMetadata(e) {
 		return a.blockingBlobProblems(p, node, e)
 	}
-	// Any server that is down may have an old copy, because the entry forgets a holder once it is replaced.
-	return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, ids))
+	// The first step is to start all servers that are down and expected back. Any of them may have an old copy with the
+	// files, because the entry forgets a holder once it is replaced.
+	return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, fileIDs))
 }
 
 // nodeProblems reports volume servers and their disks.
@@ -518,7 +527,7 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 		name := names.Of(n.ID)
 		if p, isAbsent := a.absenceProblem(n, name); isAbsent {
 			out = append(out, about(name, p)...)
-			continue
+			continue // what it last reported may be outdated
 		}
 		out = append(out, about(name, unreadyProblems(n, name)...)...)
 		for _, d := range n.Disks {
@@ -649,19 +658,21 @@ func (a *adviser) masterProblems(usedVersion uint8, leaderIsNew bool) (out []clu
 	return out
 }
 
-// masterProblem returns the first problem that applies to the master m, which is called name.
+// masterProblem returns the first problem that applies to the master m, which is called name; false if none does.
+// usedVersion is the protocol version that the masters use. A master is unseen if raft lists it, but this leader does
+// not know its node.
 func (a *adviser) masterProblem(
 	m cluster.ViewMaster, name string, usedVersion uint8, leaderIsNew bool,
 ) (p cluster.ViewProblem, ok bool) {
 	isUnseen := m.ID == ""
-	hasItsAddress := func(other cluster.ViewMaster) bool { return other.Alive && other.Internal == m.Address }
+	runsAtItsAddress := func(other cluster.ViewMaster) bool { return other.Alive && other.Internal == m.Address }
 	switch {
 	case isUnseen && leaderIsNew:
 		return warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name), true
 	case isSurplusMaster(a.view, m):
 		p = errorProblem(masterDown, "a master that was taken off its disk still counts")
 		return withCommand(p, "", "weedd master remove", m.RaftID), true
-	case isUnseen && slices.ContainsFunc(a.view.Masters, hasItsAddress):
+	case isUnseen && slices.ContainsFunc(a.view.Masters, runsAtItsAddress):
 		p = errorProblem(masterDown,
 			"the master that had the address %s is down; another master has that address now", name)
 		return withFirstStep(p, "start weedd on each master's host where it does not run; "+

@@ -23,13 +23,14 @@ type census struct {
 	needsPlans bool
 }
 
-// countVolumes makes the census of observed for a query: the totals, the page of volumes, and which volumes are
-// troubled or had records repaired. v has the nodes and the foreign volumes.
+// countVolumes makes one pass over the volumes of observed. It finds their totals, the page of them that q asks for,
+// which are troubled or had records repaired, and what losses of hosts or disks they survive. v must have the nodes and
+// the foreign volumes.
 func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
 	counted := &census{
 		page:       cluster.View{Foreign: v.Foreign},
 		singleHost: newSingleHostCount(observed.Nodes, v.IsOnlyDisks()),
-		bearable:   math.MaxInt,
+		bearable:   math.MaxInt, // no limit, until a volume lowers it
 	}
 	alive, builder := aliveNodes(v.Nodes), summary.NewBuilder(q, v.Names())
 	works := func(h volume.Holder) bool { return alive[h.Node] && !isOnFaultyDisk(v, h.Node) }

@@ -47,14 +47,14 @@ func (m *volatileState) handle(q cluster.MemoryRequest, now time.Time) (out clus
 			delete(m.locks, name)
 		}
 	}
-	name := ""
+	name := "" // of the lock that the request is about, if any
 	switch {
 	case q.Lease != nil:
 		name = q.Lease.Lock
 		m.grantLease(*q.Lease, now)
 	case q.Release != nil:
 		name = q.Release.Lock
-		if m.locks[name].LockProof == q.Release.Had {
+		if callerHoldsIt := m.locks[name].LockProof == q.Release.Had; callerHoldsIt {
 			delete(m.locks, name)
 		}
 	case q.Vacuum != nil && q.Vacuum.ByPlugin:
