@@ -155,8 +155,8 @@ func (t *transfer) copy(ctx context.Context) error {
 	return nil
 }
 
-// copyBytes copies the version in the way that fits it: encrypted with its customer key, in parts, or whole. A pass
-// that only counts copies nothing, but still fails if the version needs a key that is missing.
+// copyBytes copies the version in the way that fits it: encrypted with its customer key, in parts, or whole. In a
+// pass that only counts it copies nothing, but still fails if the version is known to need a key that is missing.
 func (t *transfer) copyBytes(ctx context.Context) error {
 	md5InETag, partCount := parseETag(t.ETag)
 	header, err := t.findKey(ctx)

@@ -135,8 +135,8 @@ func hasValueBeyondASCII(p metadata.Pair) bool {
 	return strings.ContainsFunc(p.Value, func(c rune) bool { return c > unicode.MaxASCII })
 }
 
-// noteDetails adds the lock of a version that has come to the sums of the pass. It also notes a finding for each way in
-// which weedd stores or serves that version differently from the source.
+// noteDetails adds the lock of a version that has come to the sums of the pass. It also notes a finding if weedd
+// differs from the source in that version's user metadata, kind of ETag, encryption or storage class.
 func (r *run) noteDetails(v *version) {
 	r.noteLock(v.Meta.Lock)
 	if i := slices.IndexFunc(v.Meta.User, hasValueBeyondASCII); i >= 0 {

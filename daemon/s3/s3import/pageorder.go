@@ -8,9 +8,10 @@ import (
 
 func (e entry) isMarker() bool { return e.XMLName.Local == "DeleteMarker" }
 
-// arrange repairs the order of a page of the source's listing. In the result each version appears once, the versions of
-// a key are together, and the current one is their first. It otherwise keeps the source's order, since times do not
-// tell that order. continuedKey is the last key of the page before, whose current version has been listed already.
+// arrange repairs the order of a page of the source's listing. In the result each version appears once, and the current
+// version of a key is its first. If the page has all delete markers first, they rejoin their keys' versions. It
+// otherwise keeps the source's order, since times do not tell that order. continuedKey is the last key of the page
+// before, whose current version has been listed already.
 func arrange(entries []entry, continuedKey string) []entry {
 	entries = withoutRepeats(entries)
 	areMarkersFirst := hasAllMarkersFirst(entries)

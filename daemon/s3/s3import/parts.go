@@ -30,7 +30,7 @@ type part struct {
 
 // copyParts copies the version as an upload in parts, or goes on with an upload that was interrupted. ofETag is the MD5
 // in the version's ETag, or nil, and partCount is the number of parts that the ETag states. It notes a finding if the
-// copy has other parts than the original, or if its bytes do not give the ETag.
+// copy has other parts than the original, or if its bytes do not give an ETag that should be their digest.
 func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, partCount int) error {
 	answer, err := t.Source.head(ctx, http.MethodHead, &t.Object)
 	if err != nil {
@@ -137,7 +137,8 @@ func giveETag(parts []part, ofETag *[md5.Size]byte) bool {
 }
 
 // partsAtSource asks the source for the size and the checksum of each of the version's count parts. It returns nil and
-// no error if the source does not tell them, or if they do not add up to the version, as when their numbers have gaps.
+// no error if the source does not tell the sizes, or if they do not add up to the version, as when the numbers of the
+// parts have gaps. A part may lack a checksum.
 func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, _ error) {
 	var start int64
 	method := http.MethodHead

@@ -260,7 +260,7 @@ func (m *Import) saveMidway(ctx context.Context, b *Bucket, found []Findings) er
 
 // saveAfterPass records the findings of a pass that has ended; isWhole says that it has reached its end. If the run was
 // interrupted, it still tries that for LastSaveTime. A pass that was interrupted before it changed anything leaves an
-// earlier whole pass valid.
+// earlier whole pass valid, unless it is the first of its run.
 func (m *Import) saveAfterPass(ctx context.Context, b *Bucket, isWhole bool) error {
 	if ctx.Err() == nil {
 		return m.save(ctx, b, b.Findings, isWhole)

@@ -76,7 +76,7 @@ func (a amount) isMostOf(versions, bytes int64) bool {
 
 // guardRemovals keeps the next pass from removing most of the bucket, of which weedd may have the only copy. It sets
 // p.IsMassRemoval, and b.sizes, by which that judges. A bucket that weedd does not have yet gets no guard. With
-// --allow-mass-removal, there is none until one pass of this run has reached its end.
+// --allow-mass-removal, there is none until a pass of this run that copies has reached its end.
 func (m *Import) guardRemovals(ctx context.Context, b *Bucket, p *Pass) error {
 	isAllowed := m.AllowsMassRemoval && !b.isCopied
 	if isAllowed || b.stored == nil {

@@ -139,7 +139,7 @@ func (s *strays) settlePresent(
 			return nil, err
 		}
 		for _, o := range versions {
-			copies := copiesByID[o.SourceID] // o is among them, but still waits, so only another can be settled
+			copies := copiesByID[o.SourceID] // o itself still waits, so only another copy can be settled
 			hasMoved := hasEnded && slices.ContainsFunc(copies, s.isSettled)
 			mayHaveMoved := !hasEnded && len(copies) > 1
 			switch {
@@ -212,7 +212,7 @@ func (s *strays) wasUndeletable(o *metadata.Object) bool {
 }
 
 // isGone asks the source for a version, and reports whether the source confirms that it has lost it. It returns
-// errStrayStays if the source cannot be asked.
+// errStrayStays if weedd lacks the source's id of the version, and so cannot ask.
 func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
 	if hasID(o) && o.SourceID == "" {
 		// It was restored from a backup, which lacks the source's id, so the source cannot be asked.

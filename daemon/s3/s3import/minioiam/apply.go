@@ -341,9 +341,9 @@ func (r *run) keyInTheWay(key metadata.Key) (name, accessKey string) {
 }
 
 // withReviewIfNeeded returns the planned key disabled until the operator has reviewed it, if the store's state calls
-// for that. A new key needs a review if it is late, which means that it comes after a bucket's finish, or stale, which
-// means that one of its policies or groups differs from the source's. A stored key keeps the review that an earlier run
-// has given it for these reasons.
+// for that. A new key needs a review if it is late or stale. It is late if r.ReviewsLate is set and it comes after a
+// bucket's finish. It is stale if one of its policies or groups differs from the source's. A stored key keeps the
+// review that an earlier run has given it for these reasons.
 func (r *run) withReviewIfNeeded(planned plannedKey) plannedKey {
 	const (
 		whyLate  = "weedd lacked it after a finish, so it may have been removed here on purpose"

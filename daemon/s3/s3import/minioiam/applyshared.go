@@ -80,7 +80,7 @@ func (n *names) add(name string, origin metadata.Imported, source string) {
 
 // hasKeyWithCopies reports whether the store has a key from this source with policies of its own, as weedd 0.5.0 made
 // them. keys are those of the export. A key without the source's tag counts if it has the form that 0.5.0 gave it, and
-// either the export has its name or no other source has brought buckets.
+// either the export has its name or buckets have come from this source and from no other.
 func (r *run) hasKeyWithCopies(ctx context.Context, keys []plannedKey) (bool, error) {
 	inExport := map[string]bool{}
 	for _, planned := range keys {

@@ -59,8 +59,9 @@ func (r *run) mayChange(k storedKey) bool {
 	return r.Follow && tagOf(k.Key, sourceTag) == r.Source && k.isUnedited()
 }
 
-// freeAccessKeys empties each other key that has one of the planned key's access keys, since two keys cannot have the
-// same one. An access key moves to another key when, for example, its service account has got a policy of its own.
+// freeAccessKeys empties each other key that has one of the planned key's access keys, if this run may change it. Two
+// keys cannot have the same one. An access key moves to another key when, for example, its service account has got a
+// policy that needs a review.
 func (r *run) freeAccessKeys(ctx context.Context, planned plannedKey) error {
 	for _, a := range planned.Key.AccessKeys() {
 		holder := r.holders[a.ID]

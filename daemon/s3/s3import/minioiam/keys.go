@@ -15,8 +15,8 @@ import (
 // Export has what MinIO's users, service accounts, policies and groups become.
 //
 // The operator learns of differences in four ways. A note only informs. A warning says that somebody may do more here
-// than at MinIO, and a loss that somebody may do less. A doubt is a reason to import a key disabled, until the operator
-// has reviewed it.
+// than at MinIO, or than a policy means. A loss says that somebody may do less. A doubt is a reason to import a key
+// disabled, until the operator has reviewed it.
 type Export struct {
 	assets   *assets
 	shared   *shared // nil if each key gets copies of its policies
