@@ -302,7 +302,8 @@ func (c *compactions) orderForGarbageLocked(
 		hasGarbage := rule.IsDue(&vol) && !placement.AwaitsGoodBytes(view, &vol)
 		isOnFullDisk := vol.Entry.State == volume.StateNoRoom
 		if hasGarbage || isOnFullDisk || vol.HasDeadDamage() {
-			// No copy on an older release can join until the damaged record is gone. So only a failure delays this.
+			// No copy on an older release can join until the damaged record is gone. So this compaction skips the
+			// cooldown, unless the last attempt has failed.
 			urgent := vol.HasDeadDamage() && !c.runs[vol.Entry.Volume].hasFailed()
 			c.tryOrder(vol, vol.Entry.InSync, now, urgent, load)
 		}

@@ -326,7 +326,7 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 		return withFirstStep(p,
 			"unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
 	case d.IsUnexamined() && mayBeNeeded:
-		return p // p says why it cannot be read; no advice to unmount it, since it may have missing data
+		return p // p says why it cannot be read; no advice to unmount it, since it may have data that the store lacks
 	case d.State == cluster.DiskBlank:
 		return adviseOnBlankDisk(p, v, d)
 	}

@@ -83,7 +83,7 @@ func (p *prober) noteProbe(id volume.NodeID, began time.Time, err error) {
 	case p.ctx.Err() != nil: // the end of the term has cut the probe short
 	default: // the node did not answer
 		hasReachedMissLimit := p.topo.NoteProbeMissed(id)
-		// A node that still sends heartbeats needs further probes. Only rounds send them, and those are rare when
+		// A node that still sends heartbeats needs further probes. Only rounds repeat them, and those are rare when
 		// nothing changes.
 		needsRound = hasReachedMissLimit || p.topo.HasStream(id)
 	}

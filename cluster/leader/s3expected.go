@@ -9,7 +9,7 @@ import (
 const bucketOverdue problemType = cluster.BucketOverdue
 
 // overdueProblems warns of buckets that expect regular uploads, such as nightly backups, and have not got one in time.
-// u lists only some of them. Each of those gets a problem, and one more problem counts the rest.
+// u may list only some of them. Each of those gets a problem, and one more problem counts the rest.
 func overdueProblems(u cluster.S3Usage) (problems []cluster.ViewProblem) {
 	for _, e := range u.Expected {
 		if !e.Overdue {

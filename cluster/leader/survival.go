@@ -11,7 +11,8 @@ import (
 
 // survival returns the text of View.Survives, which says what loss of disks a cluster on one host can bear. It returns
 // "" for several hosts. A host that does not run one node per disk (v.Disks is nil) gets a text only if some data has a
-// single copy. v must have its totals. usual is the replication of the next uploads.
+// single copy, or the store is empty and its uploads will get one. v must have its totals. usual is the replication of
+// the next uploads.
 func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 	if !v.IsOneHost() {
 		return ""
