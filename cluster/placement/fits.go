@@ -39,7 +39,7 @@ func roomBeside(d volume.DiskReport, volumeSize int64) int64 {
 
 // roomFor returns the size in bytes of the largest further copy that s takes. The copy must fit in one directory, and
 // with the copies that are on their way it must fit in all together. Unless volumeSize is noUploads, each directory
-// keeps the room for two more volumes of that size; see roomBeside.
+// keeps the room for two more volumes of at least that size; see roomBeside.
 func (s *candidate) roomFor(disk volume.DiskType, volumeSize int64) int64 {
 	var largestRoom, totalRoom int64
 	var countedDevices []string

@@ -85,8 +85,8 @@ func restingDemands(v View) map[volume.Spec]*demand {
 }
 
 // countDemand adds a volume that is not at rest to d, the counts by which the leader decides whether its spec needs
-// more volumes. A volume is complete if it is writable and has all its copies, and degraded if it is open but not
-// complete.
+// more volumes. A volume is complete if it is writable and has all its copies. It is degraded if it is open but not
+// complete, is not unsure, and has a copy left to repair it from.
 func (c *candidates) countDemand(d *demand, vol *Volume, settings Settings) {
 	e := vol.Entry
 	if r := vol.reportFrom(e.Primary); r != nil {

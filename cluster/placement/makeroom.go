@@ -330,9 +330,9 @@ func (p *planner) goesIntoShardsInstead(vol *Volume) bool {
 }
 
 // allowedGrowth returns how many volumes of spec may be created ahead of need; math.MaxInt for any number. There is a
-// limit only if they go into shards, and no open one lacks copies. A new volume stays for good, so none is made in the
-// place of one that will open again. So volumes that wait for room count as open, and a store that is short of room
-// (tight) gets none, since its compacted volumes open again.
+// limit only if they go into shards, and none is degraded (see countDemand). A new volume stays for good, so none is
+// made in the place of one that will open again. So volumes that wait for room count as open, and a store that is short
+// of room (tight) gets none, since its compacted volumes open again.
 func (p *planner) allowedGrowth(spec volume.Spec, d demand) int {
 	switch {
 	case !p.settings.putsIntoShards(spec) || d.degraded > 0:

@@ -89,8 +89,9 @@ func (vol *Volume) isSpreadingShards() bool {
 func isChangingReplication(e *volume.Entry) bool { return e.Before != nil }
 
 // markMisplacedCopies sends away the copies that do not fit a volume's new replication. One in sync is listed as
-// leaving, and leaves when others are in sync; a joining one is dropped at once. Nothing changes while the rack of a
-// staying copy is unknown, or no nodes allow the new placement.
+// leaving, and leaves when others are in sync; a joining one is dropped at once. A copy that may have bytes which no
+// other has is spared. Nothing changes while the rack of a staying copy is unknown, or no nodes allow the new
+// placement.
 func (d *draft) markMisplacedCopies() {
 	e := &d.next
 	if !isChangingReplication(e) {
