@@ -71,18 +71,13 @@ type Bucket struct {
 	surplus     string // the EarlierCount of later runs
 }
 
-// newBucket returns a bucket of the import in its first state. stored is the bucket that weedd has under that name, or
-// nil. source is the address of the source.
+// newBucket returns a bucket in its first state. stored is the bucket that weedd has under that name, or nil.
 func newBucket(name string, created time.Time, stored *metadata.Bucket, source string) *Bucket {
 	b := &Bucket{Name: name, State: New, created: created}
-	if err := metadata.CheckBucketName(name); err != nil {
+	switch err := metadata.CheckBucketName(name); {
+	case err != nil:
 		b.leaveAlone(reason(err))
-		return b
-	}
-	if stored == nil {
-		return b
-	}
-	switch {
+	case stored == nil:
 	case stored.Import.Source == "":
 		b.isForeign = true
 		b.leaveAlone("weedd has a bucket of this name, and an import writes only to those that it has created; " +
@@ -96,7 +91,6 @@ func newBucket(name string, created time.Time, stored *metadata.Bucket, source s
 	return b
 }
 
-// takeStateOf fills b from the bucket that an earlier run has created in weedd.
 func (b *Bucket) takeStateOf(stored *metadata.Bucket) {
 	b.Finished, b.IsLocked = stored.Import.Finished, stored.Lock != nil
 	b.takeUsage(stored.Usage)
@@ -105,8 +99,7 @@ func (b *Bucket) takeStateOf(stored *metadata.Bucket) {
 		return
 	}
 	b.State = Importing
-	// 0.5.0 kept no record of its runs, so a bucket without one is excused. That does not hold for a bucket that has
-	// nothing yet, or was restored, which AddsOnly shows.
+	// 0.5.0 kept no record of its runs, so a bucket without one is excused, unless it is empty or restored (AddsOnly).
 	isEmpty := b.Versions+b.Markers == 0
 	b.needsRecord = stored.Import.AddsOnly || isEmpty
 }
@@ -119,17 +112,14 @@ func versionsAndMarkers(u metadata.Usage) int64 { return u.Objects + u.OldVersio
 
 func (b *Bucket) leaveAlone(why string) { b.State, b.Error = LeftAlone, why }
 
-// record notes the result of a pass in b: its counts and findings. If the pass has reached its end, which isWhole says,
-// record also notes the estimate for the finish, and the locks that a thorough pass has seen.
+// record notes the result of a pass in b. isWhole says that the pass has reached its end.
 func (b *Bucket) record(r Result, round Round, isWhole bool) {
 	b.recordCounts(r.Counts, round, isWhole)
 	b.recordFindings(r.Findings, round, isWhole)
 	if !isWhole {
 		return
 	}
-	if !round.onlyCounts() {
-		b.isCopied = true
-	}
+	b.isCopied = b.isCopied || !round.onlyCounts()
 	b.lastPass = r.LastPass + listingsOfFinish*r.Listing // about how long --finish will take for this bucket
 	b.isMeasured = round != Survey
 	if round.isThorough() {
@@ -141,8 +131,8 @@ func (b *Bucket) record(r Result, round Round, isWhole bool) {
 // and another after the operator's answer. Both only list, and so do its checks.
 const listingsOfFinish = 4
 
-// recordCounts updates the bucket's counts after a pass. The counts of what was copied, removed and updated are sums
-// over all passes. The others are those of the latest pass that has reached its end, as this one has if isWhole.
+// recordCounts takes the counts of a pass. In b, the counts of what was copied, removed and updated are sums over all
+// passes. All other counts come from the latest whole pass. isWhole says that this pass has reached its end.
 func (b *Bucket) recordCounts(counts Counts, round Round, isWhole bool) {
 	if round != Survey { // the pass that follows a survey counts the same changes again
 		b.done.add(counts)
@@ -155,23 +145,18 @@ func (b *Bucket) recordCounts(counts Counts, round Round, isWhole bool) {
 	b.Updated = b.done.Updated
 }
 
-// recordFindings adds the findings of a pass to the bucket's. If the pass has reached its end, which isWhole says, they
-// replace the earlier findings of the kinds that it has looked for again.
 func (b *Bucket) recordFindings(found []Findings, round Round, isWhole bool) {
 	if isWhole {
-		isOutdated := func(f Findings) bool { return isFoundAgain(f.Kind, round) }
-		b.Findings = slices.DeleteFunc(b.Findings, isOutdated)
+		b.Findings = slices.DeleteFunc(b.Findings, func(f Findings) bool { return isFoundAgain(f.Kind, round) })
 	}
 	if round == Survey { // the pass that copies follows, and would count such findings a second time
-		arisesFromCopying := func(f Findings) bool { return f.Kind.isOfCopying() }
-		found = slices.DeleteFunc(found, arisesFromCopying)
+		found = slices.DeleteFunc(found, func(f Findings) bool { return f.Kind.isOfCopying() })
 	}
 	b.Findings = withFindings(b.Findings, found)
 }
 
-// withFindings returns the earlier findings together with those of a new pass. If both have a kind, the earlier
-// findings stay as they are, since both may be of the same versions. Only the kinds that arise from copying are added
-// up, since each pass copies other versions.
+// withFindings returns the earlier findings together with those of a new pass. If both have a kind, only the earlier
+// count, since both may be of the same versions. Kinds that arise from copying add up: each pass copies other versions.
 func withFindings(earlier, found []Findings) []Findings {
 	all := slices.Clone(earlier)
 	for _, f := range found {
@@ -200,12 +185,9 @@ func (b *Bucket) Count(kind Kind) int64 {
 // isFoundAgain reports whether a whole pass of this round finds all versions of a kind anew, so that the earlier
 // findings of that kind can be dropped.
 func isFoundAgain(kind Kind, round Round) bool {
-	if kind.isOfCopying() { // no pass copies those versions again
-		return false
-	}
 	switch kind {
 	case OtherClass, Decrypted, OpaqueETag, EncodedMetadata: // these show in the details of a version
 		return round.isThorough()
 	}
-	return true
+	return !kind.isOfCopying() // no pass copies those versions again
 }

@@ -55,8 +55,7 @@ var errChecksum = &sourceError{error: errors.New("its bytes do not have the chec
 
 var errReadsDiffer = &sourceError{error: errors.New("two reads of a part differ")}
 
-// expect makes the download compute a checksum while it is read. Unless sum is nil, the download fails with errChecksum
-// if the result is another sum.
+// expect makes the download compute a checksum. Unless sum is nil, another result fails the download with errChecksum.
 func (d *download) expect(algorithm string, sum []byte) error {
 	d.hash, d.wantedSum = checksum.Algorithm(algorithm).New(), sum
 	return d.verify(nil) // an empty body may never be read
@@ -68,8 +67,7 @@ func (d *download) verify(read []byte) error {
 		return nil
 	}
 	d.hash.Write(read)
-	canCompare := d.left == 0 && d.wantedSum != nil
-	if canCompare && !bytes.Equal(d.hash.Sum(nil), d.wantedSum) {
+	if d.left == 0 && d.wantedSum != nil && !bytes.Equal(d.hash.Sum(nil), d.wantedSum) {
 		return errChecksum
 	}
 	return nil
@@ -82,49 +80,36 @@ func (t *transfer) dropChecksum() {
 
 // verifyChecksumOfParts drops the version's checksum unless it follows from the bytes of the parts.
 func (t *transfer) verifyChecksumOfParts(ctx context.Context, parts []part) error {
-	if t.Checksum.Algorithm == "" {
+	algorithm := checksum.Algorithm(t.Checksum.Algorithm)
+	if algorithm == "" {
 		return nil
 	}
-	complete := func(ctx context.Context, _ int, p *part) error { return t.completeSums(ctx, p) }
-	if err := forEachPart(ctx, parts, complete); err != nil {
-		return err
-	}
-	if !bytes.Equal(joinChecksums(t.Checksum, parts), t.Checksum.Sum) {
-		t.dropChecksum()
-	}
-	return nil
-}
-
-// completeSums reads a part again if its checksum is not known, because an earlier run has stored it without one.
-func (t *transfer) completeSums(ctx context.Context, p *part) error {
-	if p.read.checksum != nil {
-		return nil
-	}
-	again, err := t.Source.digest(ctx, &t.Object, p.span, t.Checksum.Algorithm)
-	if err != nil {
-		return err
-	}
-	if again.md5 != p.read.md5 {
-		return errReadsDiffer
-	}
-	p.read = again
-	return nil
-}
-
-// joinChecksums computes a version's checksum from those of its parts, in the form of the one that the source states. A
-// composite one is a checksum of the parts' checksums, and any other is that of all bytes. It returns nil if the
-// algorithm cannot give that form.
-func joinChecksums(stated metadata.Checksum, parts []part) []byte {
 	ofParts := make([]checksum.Part, len(parts))
-	for i, p := range parts {
-		ofParts[i] = checksum.Part{Sum: p.read.checksum, Size: p.size}
-	}
-	algorithm := checksum.Algorithm(stated.Algorithm)
+	err := forEachPart(ctx, parts, func(ctx context.Context, number int, p *part) error {
+		if p.read.checksum == nil { // an earlier run has stored it without one
+			again, err := t.Source.digest(ctx, &t.Object, p.span, t.Checksum.Algorithm)
+			if err != nil {
+				return err
+			}
+			if again.md5 != p.read.md5 {
+				return errReadsDiffer
+			}
+			p.read = again
+		}
+		ofParts[number-1] = checksum.Part{Sum: p.read.checksum, Size: p.size}
+		return nil
+	})
+	var sum []byte
 	switch {
-	case stated.Composite && algorithm.CanCompose():
-		return algorithm.Compose(ofParts)
-	case !stated.Composite && algorithm.CanCombine():
-		return algorithm.Combine(ofParts)
+	case err != nil:
+		return err
+	case t.Checksum.Composite && algorithm.CanCompose(): // a checksum of the parts' checksums
+		sum = algorithm.Compose(ofParts)
+	case !t.Checksum.Composite && algorithm.CanCombine(): // a checksum of all bytes
+		sum = algorithm.Combine(ofParts)
+	}
+	if !bytes.Equal(sum, t.Checksum.Sum) {
+		t.dropChecksum()
 	}
 	return nil
 }

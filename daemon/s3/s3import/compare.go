@@ -53,48 +53,33 @@ func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 	}
 	usage := m.askUsage(ctx)
 	for _, b := range m.Buckets {
-		found, err := m.compareAfterDryRun(ctx, b, usage)
+		if b.State != Finished { // a finished bucket has had no dry run
+			checks = append(checks, b.checkPass())
+		}
+		if b.State == New || b.Error != "" {
+			continue
+		}
+		found, err := m.compare(ctx, b, usage)
 		checks = append(checks, found...)
+		if ctx.Err() != nil {
+			return checks, ctx.Err()
+		}
+		earlier := b.checkEarlierRuns()
+		if b.Count(Absent) > 0 && earlier.IsProblem() { // the absent objects may never have come
+			checks = append(checks, earlier)
+		}
+		hasRecord := b.saved != ""
+		if err == nil && b.State == Importing && hasRecord {
+			err = m.saveProblems(ctx, b, checks)
+		}
 		if err != nil {
-			return checks, err
+			b.Error = reason(m.explainRegion(err))
 		}
 	}
 	return checks, nil
 }
 
-// compareAfterDryRun returns all checks that Compare makes of one bucket: the verdict on its dry run, and the checks of
-// compare. It saves their problems in the record of an unfinished bucket. It notes a failure in b.Error, and returns an
-// error only if the run was interrupted.
-func (m *Import) compareAfterDryRun(ctx context.Context, b *Bucket, usage *usage) (checks []Check, _ error) {
-	if b.State != Finished { // a finished bucket has had no dry run
-		checks = append(checks, b.checkPass())
-	}
-	if b.State == New || b.Error != "" {
-		return checks, nil
-	}
-	found, err := m.compare(ctx, b, usage)
-	checks = append(checks, found...)
-	if ctx.Err() != nil {
-		return checks, ctx.Err()
-	}
-	// Clients may have deleted the objects that a finished bucket lacks. But if the earlier runs had a problem, those
-	// objects may never have come, so that problem is reported too.
-	earlierRuns := b.checkEarlierRuns()
-	if b.Count(Absent) > 0 && earlierRuns.IsProblem() {
-		checks = append(checks, earlierRuns)
-	}
-	isImportingWithRecord := b.State == Importing && b.saved != ""
-	if err == nil && isImportingWithRecord {
-		err = m.saveProblems(ctx, b, checks)
-	}
-	if err != nil {
-		b.Error = reason(m.explainRegion(err))
-	}
-	return checks, nil
-}
-
-// reconsiderForComparison adapts a bucket that an import would leave alone. A bucket that no import has created gets a
-// reason that fits --compare. A bucket that was finished from another address is compared like any finished one.
+// reconsiderForComparison decides whether a bucket that an import would leave alone can be compared.
 func (b *Bucket) reconsiderForComparison() {
 	if b.isForeign {
 		b.Error = "weedd's bucket was not imported, or was restored since, so it cannot be compared"
@@ -103,8 +88,7 @@ func (b *Bucket) reconsiderForComparison() {
 	}
 }
 
-// checkPass turns the counts of the bucket's dry run into the check "versions". That holds if the dry run has found no
-// version to change, none that cannot come, and none that needs another pass.
+// checkPass turns the counts of the bucket's dry run into the check "versions".
 func (b *Bucket) checkPass() Check {
 	c := Check{Name: "versions", Bucket: b.Name, Outcome: Differs}
 	switch differing := b.Changes() + b.Left + b.Unsettled; {
@@ -120,8 +104,7 @@ func (b *Bucket) checkPass() Check {
 	return c
 }
 
-// compare opens one bucket on both sides, and makes the checks that are independent of a pass. For a finished bucket it
-// also fills in what the report says about it. usage is MinIO's count, or nil.
+// compare makes the checks of one bucket that are independent of a pass. usage is MinIO's count, or nil.
 func (m *Import) compare(ctx context.Context, b *Bucket, usage *usage) ([]Check, error) {
 	source, err := m.openSource(ctx, b)
 	if err != nil {
@@ -152,9 +135,7 @@ func (m *Import) compare(ctx context.Context, b *Bucket, usage *usage) ([]Check,
 	return c.checkAll(ctx, b, usage)
 }
 
-// checkAll makes the checks of one bucket: by a second listing, by MinIO's own count, and by downloads of samples. It
-// adds the findings of the listing to b. It fails with errKeysForgotten if an earlier run had customer keys (SSE-C) for
-// an unfinished bucket, and this run leaves versions out because it has none.
+// checkAll checks a bucket by a second listing, whose findings it adds to b, by MinIO's own count, and by samples.
 func (c *comparison) checkAll(ctx context.Context, b *Bucket, usage *usage) ([]Check, error) {
 	secondListing := c.checkListing(ctx)
 	checks := secondListing.results()
@@ -164,8 +145,7 @@ func (c *comparison) checkAll(ctx context.Context, b *Bucket, usage *usage) ([]C
 		return checks, fmt.Errorf("list weedd's bucket: %w", err)
 	}
 	lacksEarlierKeys := storedCount.hasCustomerKeys && len(c.source.customerKeys) == 0
-	keysWouldBringMore := b.Count(CustomerKey) > 0 && c.bucket.Import.IsOpen()
-	if lacksEarlierKeys && keysWouldBringMore {
+	if lacksEarlierKeys && b.Count(CustomerKey) > 0 && c.bucket.Import.IsOpen() {
 		return checks, errKeysForgotten
 	}
 	// MinIO's count is to reveal hidden keys, so it is compared with all that the import knows of: what it has stored
@@ -173,17 +153,12 @@ func (c *comparison) checkAll(ctx context.Context, b *Bucket, usage *usage) ([]C
 	knownCount := storedCount
 	knownCount.keys = max(storedCount.keys+b.Left, secondListing.listed.keys)
 	knownCount.versions = max(storedCount.versions+b.Left, secondListing.listed.versions)
-	checks = append(checks, usage.check(b, knownCount))
-	return append(checks, c.checkSamples(ctx, samples)), nil
+	return append(checks, usage.check(b, knownCount), c.checkSamples(ctx, samples)), nil
 }
 
 // isOfClient reports whether a client has written weedd's version after the finish.
 func (c *comparison) isOfClient(o *metadata.Object) bool {
-	if c.bucket.Import.IsOpen() {
-		return false
-	}
-	finished := c.bucket.Import.Finished.Truncate(time.Second)
-	return !o.Modified.Before(finished)
+	return !c.bucket.Import.IsOpen() && !o.Modified.Before(c.bucket.Import.Finished.Truncate(time.Second))
 }
 
 // readStored counts the versions that the import has brought, and chooses samples among them.
@@ -203,10 +178,9 @@ func (c *comparison) readStored(ctx context.Context) (count census, chosen sampl
 func walkStored(ctx context.Context, b *admincall.ImportedBucket, visit func(*metadata.Object)) error {
 	var last *metadata.Object
 	for more := true; more; {
-		var page []metadata.Object
-		err := Repeat(ctx, func() (err error) {
+		page, err := fetch(ctx, func() (page []metadata.Object, err error) {
 			page, more, err = b.List(ctx, last)
-			return err
+			return page, err
 		})
 		if err != nil {
 			return err

@@ -36,14 +36,12 @@ func (c *census) add(key string, modified time.Time) {
 // usage is what MinIO has counted on its disks. It has the keys that no listing shows, but it lags by minutes or hours.
 type usage struct {
 	LastUpdate time.Time
-	Buckets    map[string]bucketUsage `json:"bucketsUsageInfo"`
+	Buckets    map[string]struct {
+		Keys     int64 `json:"objectsCount"`  // also those whose latest version is a delete marker
+		Versions int64 `json:"versionsCount"` // with the markers, but not with all null versions
+	} `json:"bucketsUsageInfo"`
 
 	err error // why it is not known
-}
-
-type bucketUsage struct {
-	Keys     int64 `json:"objectsCount"`  // also those whose latest version is a delete marker
-	Versions int64 `json:"versionsCount"` // with the markers, but not with all null versions
 }
 
 // askUsage asks MinIO for its own counts. If that fails, the result has the error. For another source it returns nil.
@@ -61,8 +59,7 @@ func (m *Import) askUsage(ctx context.Context) *usage {
 }
 
 // check compares MinIO's own count of a bucket with what the import knows of. If MinIO has counted more, it may have
-// keys that no listing shows. The check then differs, and its numbers are noted in b.surplus for later runs. u is nil
-// if the source is no MinIO.
+// keys that no listing shows, which is noted in b.surplus for later runs. u is nil if the source is no MinIO.
 func (u *usage) check(b *Bucket, known census) Check {
 	c := Check{Name: "count", Bucket: b.Name, Outcome: NotRun}
 	if u == nil {
@@ -79,12 +76,15 @@ func (u *usage) check(b *Bucket, known census) Check {
 		c.Detail = "MinIO has not counted this bucket yet" + adviceToWait
 		return c
 	}
-	noun, minioCount, importCount := count.chooseMeasure(known)
+	noun, minioCount, importCount := "key", count.Keys, known.keys
+	surplusKeys, surplusVersions := count.Keys-known.keys, count.Versions-known.versions
+	if surplusVersions > 0 && surplusVersions > surplusKeys {
+		noun, minioCount, importCount = "version", count.Versions, known.versions
+	}
 	c.Detail = fmt.Sprintf("MinIO counted %s at %s, and the import knows of %d from then",
 		volume.Count(minioCount, noun), u.LastUpdate.Format(time.RFC3339), importCount)
-	hasSurplus := minioCount > importCount+b.Removed // MinIO's count may still have what this run has removed
 	switch {
-	case hasSurplus:
+	case minioCount > importCount+b.Removed: // MinIO's count may still have what this run has removed
 		c.Outcome, c.AllowsFinish = Differs, true // the count may only lag
 		b.surplus = c.Detail
 		c.Detail += ". If the others were deleted or overwritten since, " +
@@ -98,15 +98,4 @@ func (u *usage) check(b *Bucket, known census) Check {
 		c.Detail += ". MinIO does not count every folder each time, so this does not rule out hidden keys"
 	}
 	return c
-}
-
-// chooseMeasure decides whether the check compares keys or versions, and returns that noun with MinIO's number and the
-// import's. It takes the keys, unless the versions show that MinIO has more than the import knows of, and by a larger
-// margin than the keys do.
-func (count bucketUsage) chooseMeasure(known census) (noun string, minioCount, importCount int64) {
-	surplusKeys, surplusVersions := count.Keys-known.keys, count.Versions-known.versions
-	if surplusVersions > 0 && surplusVersions > surplusKeys {
-		return "version", count.Versions, known.versions
-	}
-	return "key", count.Keys, known.keys
 }

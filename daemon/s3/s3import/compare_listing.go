@@ -40,38 +40,31 @@ type listingCheck struct {
 	outdated        int64 // plain copies of keys whose current object needs a missing key
 }
 
-// checkListing compares weedd's current objects with a second listing of the source. S3 has two calls for that: one
-// lists versions, the other objects. Before the finish it takes the call that the passes do not use, so that a fault of
-// one call shows. After the finish there is no pass, so it lists by both calls.
+// checkListing lists the source again, by that of S3's two calls which the passes do not use, so that a fault of one
+// call shows. After the finish there is no pass, so it uses both calls, and reports by the one that finds more.
 func (c *comparison) checkListing(ctx context.Context) *listingCheck {
 	byVersions := c.bucket.Versioning == metadata.Unversioned // the passes list only the objects of such a bucket
 	first := c.listBy(ctx, byVersions)
 	if c.bucket.Import.IsOpen() {
 		return first
 	}
-	return graverOf(first, c.listBy(ctx, !byVersions))
-}
-
-// graverOf takes the checks by the two calls for listing, and returns the one with the worse result, or the second if
-// the source lacks the first call. It gives the result the larger counts of keys and versions of the two.
-func graverOf(first, second *listingCheck) *listingCheck {
-	graver := first
-	if IsNotOffered(first.err) || second.isGraverThan(first) {
-		graver = second
-	}
-	graver.listed = census{
+	second := c.listBy(ctx, !byVersions)
+	listed := census{
 		keys:     max(first.listed.keys, second.listed.keys),
 		versions: max(first.listed.versions, second.listed.versions),
 	}
-	return graver
+	first.listed, second.listed = listed, listed
+	if IsNotOffered(first.err) || second.isGraverThan(first) {
+		return second
+	}
+	return first
 }
 
 func (l *listingCheck) isGraverThan(other *listingCheck) bool {
 	return slices.Compare(l.gravity(), other.gravity()) > 0
 }
 
-// gravity returns the numbers by which two checks are ranked, the worst kind first: writes to the source after the
-// finish, other differences, a failure of the check, and objects that a finished bucket lacks.
+// gravity returns how much the check has found of each kind, the worst first.
 func (l *listingCheck) gravity() []int64 {
 	var failures int64
 	if l.err != nil && !IsNotOffered(l.err) {
@@ -80,8 +73,7 @@ func (l *listingCheck) gravity() []int64 {
 	return []int64{l.writes.Differences, l.check.Differences, failures, l.absent}
 }
 
-// results ends the check "second listing", and returns it. For a finished bucket it adds the check "later writes",
-// which says whether something has written to the source since the finish.
+// results ends and returns the check "second listing", and for a finished bucket also "later writes".
 func (l *listingCheck) results() []Check {
 	l.check.Detail = l.detail()
 	l.check.End(l.err)
@@ -102,16 +94,14 @@ func (l *listingCheck) results() []Check {
 	return []Check{l.check, l.writes}
 }
 
-// detail returns the text for the check "second listing": what to do about its differences, or, if it has none, what
-// was compared.
+// detail says what to do about the differences of the second listing, or, if it has none, what was compared.
 func (l *listingCheck) detail() string {
 	isImporting := l.bucket.Import.IsOpen()
-	areAllOnlyInWeedd := l.surplus > 0 && l.surplus == l.check.Differences
 	switch {
 	case l.outdated > 0 && isImporting: // the source has replaced objects by ones that need a missing customer key
 		return "repeat the import with the --customer-key that is missing; " +
 			"if that is lost, delete these objects at the source, or keep the outdated copies with --finish --as-is"
-	case areAllOnlyInWeedd:
+	case l.surplus > 0 && l.surplus == l.check.Differences: // all are only in weedd
 		return "the source no longer has these; " +
 			"repeat the import, which removes them unless they are most of the bucket"
 	case l.check.Differences > 0 && isImporting:
@@ -165,11 +155,11 @@ func (l *listingCheck) listSource(ctx context.Context, byVersions bool) error {
 		if err != nil && isFirst { // returned as it is, since it may mean that the source lacks this call
 			return err
 		}
-		if err != nil {
-			return cutShort(err)
+		if err == nil {
+			err = p.decodeEntries()
 		}
-		if err := p.decodeEntries(); err != nil {
-			return cutShort(err)
+		if err != nil {
+			return fmt.Errorf("the listing was cut short: %v", err) // not wrapped, since the source does offer it
 		}
 		if query, err = p.nextQuery(query); err != nil {
 			return err
@@ -181,26 +171,18 @@ func (l *listingCheck) listSource(ctx context.Context, byVersions bool) error {
 	return nil
 }
 
-// cutShort returns the error for a listing that has begun, and then failed. It does not wrap the cause, or IsNotOffered
-// might excuse it.
-func cutShort(cause error) error { return fmt.Errorf("the listing was cut short: %v", cause) }
-
 // fetchPage reads one page. It returns errNotOffered if the source answers a request for versions with objects.
 func (l *listingCheck) fetchPage(ctx context.Context, query url.Values, byVersions bool) (page, error) {
 	p, err := fetch(ctx, func() (p page, err error) {
 		err = l.source.getOnce(ctx, "", query, &p)
 		return p, err
 	})
-	if err != nil {
-		return p, err
-	}
-	if byVersions && p.listsObjects() {
+	if err == nil && byVersions && p.XMLName.Local == "ListBucketResult" {
 		return p, errNotOffered
 	}
-	return p, nil
+	return p, err
 }
 
-// comparePage counts the entries of one page of the source, and compares them in the order of their keys.
 func (l *listingCheck) comparePage(ctx context.Context, entries []entry, byVersions bool) error {
 	l.Progress.add(Counts{Versions: int64(len(entries))})
 	slices.SortStableFunc(entries, compareKeys)
@@ -208,34 +190,22 @@ func (l *listingCheck) comparePage(ctx context.Context, entries []entry, byVersi
 		if !l.bucket.Import.IsOpen() {
 			l.listed.add(e.Key, e.LastModified)
 		}
-		if err := l.compareEntry(ctx, e, byVersions); err != nil {
-			return err
+		switch {
+		case e.isMarker():
+		case byVersions && e.isOldVersion():
+			l.noteIfWrittenLate(e)
+		default:
+			if err := l.compareCurrent(ctx, e); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// compareEntry takes one entry of the source's listing. It compares a current object with weedd's. Of an old version it
-// only checks that it was not written after the finish. It skips a delete marker.
-func (l *listingCheck) compareEntry(ctx context.Context, e entry, byVersions bool) error {
-	if e.isMarker() {
-		return nil
-	}
-	if byVersions && e.isOldVersion() {
-		l.noteIfWrittenLate(e)
-		return nil
-	}
-	return l.compareCurrent(ctx, e)
-}
+// isOldVersion reports whether an entry is surely not current. A null version never counts as old.
+func (e entry) isOldVersion() bool { return !e.IsLatest && cmp.Or(e.VersionID, "null") != "null" }
 
-// isOldVersion reports whether an entry is surely not current. An entry without an id of its own never counts as old,
-// whatever its flag says.
-func (e entry) isOldVersion() bool {
-	isNull := e.VersionID == "" || e.VersionID == "null"
-	return !e.IsLatest && !isNull
-}
-
-// noteIfWrittenLate adds an old version to the check "later writes" if the source got it after the finish.
 func (l *listingCheck) noteIfWrittenLate(old entry) {
 	if !l.isAfterFinish(old.LastModified) {
 		return
@@ -246,8 +216,7 @@ func (l *listingCheck) noteIfWrittenLate(old entry) {
 	l.differ(&l.writes, Different, old.Key, how)
 }
 
-// compareCurrent compares a current object of the source's listing with weedd's. If they seem to differ, it has the key
-// looked up on both sides.
+// compareCurrent starts a lookup for a current object of the source's listing, unless weedd has the same.
 func (l *listingCheck) compareCurrent(ctx context.Context, e entry) error {
 	stored, err := l.advanceTo(ctx, e.Key)
 	if err != nil {
@@ -260,9 +229,8 @@ func (l *listingCheck) compareCurrent(ctx context.Context, e entry) error {
 	return nil
 }
 
-// advanceTo goes through weedd's current objects up to a key, and returns the object with that key, or nil. The source
-// has not listed the objects that it passes on the way. So it has each of them looked up on both sides, unless a client
-// has written it after the finish.
+// advanceTo moves weedd's listing on to key, and returns weedd's object with that key, or nil. The objects before key
+// were not in the source's listing, so each gets a lookup, unless a client wrote the object after the finish.
 func (l *listingCheck) advanceTo(ctx context.Context, key string) (*metadata.Object, error) {
 	for ctx.Err() == nil {
 		if err := l.refillPage(ctx); err != nil {
@@ -313,8 +281,7 @@ func (s *Source) isSameObject(stored, current *metadata.Object) bool {
 	return s.hasETag(stored, current.ETag) && stored.Size == current.Size && isSameSecond
 }
 
-// startLookup runs lookUpOnBothSides in the background, for a key in which the listings differ. It does nothing if the
-// call before had the same key.
+// startLookup runs lookUpOnBothSides in the background. It skips a key that the listing has just repeated.
 func (l *listingCheck) startLookup(ctx context.Context, key string) {
 	if key == l.lastLookedUp {
 		return
@@ -328,8 +295,7 @@ func (l *listingCheck) startLookup(ctx context.Context, key string) {
 	})
 }
 
-// lookUpOnBothSides asks weedd and the source for the current object of a key, and notes how they differ. A key whose
-// object no pass could bring is only counted, unless weedd serves an outdated copy in its place.
+// lookUpOnBothSides asks weedd and the source for the current object of a key, and notes how they differ.
 func (l *listingCheck) lookUpOnBothSides(ctx context.Context, key string) error {
 	stored, err := l.latestStored(ctx, key)
 	if err != nil {
@@ -339,11 +305,13 @@ func (l *listingCheck) lookUpOnBothSides(ctx context.Context, key string) error 
 	if readErr == nil && l.source.isSameObject(stored, current) {
 		return nil
 	}
-	isLeftOut := l.isLeftOut(ctx, key, stored, readErr) // it may ask the source, so it comes before the lock
+	isKept := l.bucket.Import.AddsOnly && stored != nil // no pass may replace it
+	isLeftOut := l.mayBeLeftOut(readErr) && (isKept || l.source.cannotCome(ctx, key))
+	isOutdated := l.isPlainCopy(stored) && !isKept && kindOf(readErr) == CustomerKey
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.isOutdatedCopy(stored, readErr):
+	case isOutdated:
 		l.outdated++
 		l.differ(&l.check, Different, key, "weedd serves an outdated copy, "+
 			"since the source has replaced it by an object whose --customer-key is missing")
@@ -368,17 +336,7 @@ func (c *comparison) latestStored(ctx context.Context, key string) (*metadata.Ob
 	return &answer.Objects[0], nil
 }
 
-// isLeftOut reports whether a key differs because no pass could bring its current object. stored is weedd's latest
-// version of the key, or nil. readErr is the source's error for the key, or nil.
-func (c *comparison) isLeftOut(ctx context.Context, key string, stored *metadata.Object, readErr error) bool {
-	if !c.mayBeLeftOut(readErr) {
-		return false
-	}
-	return c.isKept(stored) || c.source.cannotCome(ctx, key)
-}
-
-// mayBeLeftOut reports whether anything suggests that a key cannot come. Before the finish, that is the report of the
-// last pass. After the finish, it is readErr, the source's error for that key.
+// mayBeLeftOut reports whether a key that differs may be one that no pass could bring. readErr is the source's for it.
 func (c *comparison) mayBeLeftOut(readErr error) bool {
 	if c.bucket.Import.IsOpen() {
 		return c.hasLeftOut
@@ -386,28 +344,12 @@ func (c *comparison) mayBeLeftOut(readErr error) bool {
 	return readErr != nil
 }
 
-// isKept reports whether weedd has a version that no pass may replace, because the import only adds.
-func (c *comparison) isKept(stored *metadata.Object) bool {
-	return c.bucket.Import.AddsOnly && stored != nil
-}
-
-// isOutdatedCopy reports whether weedd serves a plain copy of an object that now needs a missing customer key at the
-// source. readErr is the source's error for that object.
-func (c *comparison) isOutdatedCopy(stored *metadata.Object, readErr error) bool {
-	isReplaceableCopy := c.isPlainCopy(stored) && !c.isKept(stored)
-	return isReplaceableCopy && kindOf(readErr) == CustomerKey
-}
-
 // isPlainCopy reports whether stored is an object that the import has brought, and that needs no customer key.
 func (c *comparison) isPlainCopy(stored *metadata.Object) bool {
-	if stored == nil || stored.DeleteMarker {
-		return false
-	}
-	return !stored.NeedsCustomerKey() && !c.isOfClient(stored)
+	return stored != nil && !stored.DeleteMarker && !stored.NeedsCustomerKey() && !c.isOfClient(stored)
 }
 
-// judgeUnfinished notes how a key differs before the finish, while only the import writes to weedd's bucket. stored is
-// weedd's latest version, and current is the source's object. One of them may be nil.
+// judgeUnfinished notes how a key differs before the finish, while only the import writes to weedd's bucket.
 func (l *listingCheck) judgeUnfinished(key string, stored, current *metadata.Object) {
 	switch {
 	case current == nil:
@@ -422,18 +364,13 @@ func (l *listingCheck) judgeUnfinished(key string, stored, current *metadata.Obj
 
 // isAfterFinish reports whether the source has written a version after the finish. modified is by the source's clock.
 func (l *listingCheck) isAfterFinish(modified time.Time) bool {
-	if l.bucket.Import.IsOpen() {
-		return false
-	}
-	// Nothing was written in the quiet time before the finish. So a limit in its middle allows for inexact clocks.
-	const margin = quietTime / 2
 	sourceIsAheadBy := time.Until(l.source.client.Now())
-	limit := l.bucket.Import.Finished.Add(sourceIsAheadBy - margin)
-	return modified.After(limit)
+	// Nothing was written in the quiet time before the finish. So a limit in its middle allows for inexact clocks.
+	limit := l.bucket.Import.Finished.Add(sourceIsAheadBy - quietTime/2)
+	return !l.bucket.Import.IsOpen() && modified.After(limit)
 }
 
-// judgeFinished notes how a key differs after the finish, when either side may have changed it. stored is weedd's
-// latest version, and current is the source's object. One of them may be nil.
+// judgeFinished notes how a key differs after the finish, when either side may have changed it.
 func (l *listingCheck) judgeFinished(key string, stored, current *metadata.Object) {
 	switch {
 	case current != nil && l.isAfterFinish(current.Modified):
@@ -441,10 +378,8 @@ func (l *listingCheck) judgeFinished(key string, stored, current *metadata.Objec
 	case stored == nil: // only a finding, since a client may have deleted it in weedd
 		l.absent++
 		l.tally.note(Absent, current, "")
-	case l.isOfClient(stored):
-		// No difference: a client has changed it in weedd.
-	case current == nil && l.hasSpared:
-		// No difference: the import has kept versions that the source had lost, and this may be one.
+	case l.isOfClient(stored): // no difference: a client has changed it in weedd
+	case current == nil && l.hasSpared: // no difference: the source may have lost it before the finish
 	case current == nil:
 		l.differ(&l.writes, Different, key, "deleted or expired at the source")
 	default:
@@ -460,17 +395,14 @@ func (l *listingCheck) differ(c *Check, kind Kind, key, how string) {
 	}
 }
 
-// cannotCome reports whether no pass could bring the current object of a key: it needs a missing customer key, is in an
-// archive, or is beyond a limit of weedd.
+// cannotCome reports whether no pass could bring the current object of a key.
 func (s *Source) cannotCome(ctx context.Context, key string) bool {
 	current, header, err := s.current(ctx, http.MethodGet, key)
 	if current == nil {
-		isUnreadable := kindOf(err) == CustomerKey || kindOf(err) == Archived
-		return isUnreadable || metadata.CheckKey(key) != nil
+		return kindOf(err) == CustomerKey || kindOf(err) == Archived || metadata.CheckKey(key) != nil
 	}
 	// The object is readable, so try whether a pass would accept its size, key, headers and tags. This stores nothing.
-	trial := &run{Source: s}
-	v := &version{Object: *current}
+	trial, v := &run{Source: s}, &version{Object: *current}
 	tags, _ := trial.readTags(ctx, v) // an error can only make the check stricter
 	return checkStorable(v) != nil || trial.setMeta(v, header, tags) != nil
 }

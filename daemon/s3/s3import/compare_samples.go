@@ -36,28 +36,20 @@ type shape struct {
 // samples has the smallest version of each shape.
 type samples map[shape]metadata.Object
 
-// offer makes a version the sample of its shape, which is its mix of features such as parts or a checksum, if it is the
-// smallest of that shape so far. At most maxSamples shapes get a sample.
 func (s samples) offer(o *metadata.Object) {
-	if !canBeSample(o) {
+	if o.DeleteMarker || o.NeedsCustomerKey() { // no master may get a customer key
 		return
 	}
 	shape := shapeOf(o)
+	if shape.isOld && o.SourceID == "" { // the source finds an old version only by its id
+		return
+	}
 	other, isKnown := s[shape]
 	isSmaller := isKnown && o.Size < other.Size
 	isNewAndFits := !isKnown && len(s) < maxSamples
 	if isSmaller || isNewAndFits {
 		s[shape] = *o
 	}
-}
-
-// canBeSample reports whether both sides can be asked for the bytes of a version.
-func canBeSample(o *metadata.Object) bool {
-	if o.DeleteMarker || o.NeedsCustomerKey() { // no master may get a customer key
-		return false
-	}
-	isCurrent := o.Replaced.IsZero()
-	return isCurrent || o.SourceID != "" // the source finds an old version only by its id
 }
 
 func shapeOf(o *metadata.Object) shape {
@@ -106,8 +98,7 @@ func (c *comparison) checkSamples(ctx context.Context, chosen samples) Check {
 	return check
 }
 
-// compareSample downloads a version from both sides, of a large one only the end. It compares the bytes and the
-// headers, and checks weedd's checksum and ETag. It returns the first difference, or "".
+// compareSample downloads a version from both sides, of a large one only the end. It returns how they differ, or "".
 func (c *comparison) compareSample(ctx context.Context, o *metadata.Object) (string, error) {
 	start := max(0, o.Size-maxSampleBytes)
 	fromSource, err := c.source.read(ctx, o, span{start, o.Size - start})
@@ -137,26 +128,17 @@ func (c *comparison) compareSample(ctx context.Context, o *metadata.Object) (str
 }
 
 // compareHeaders names the first header of a version that weedd returns differently from the source, or returns "".
+// It skips the headers that a pass reports as dropped or recoded, and those that the source sends with every answer.
 func (c *comparison) compareHeaders(ours, theirs http.Header) string {
 	for _, name := range slices.Sorted(maps.Keys(theirs)) {
 		got, want := strings.Join(ours[name], ","), strings.Join(theirs[name], ",")
-		if !c.mustComeUnchanged(name, want) {
+		isOfServer := c.source.usual[name] != nil && name != "Content-Type"
+		if !objects.IsMetaHeader(name) || isOfServer || want == "" || isRecoded(name, want) {
 			continue
 		}
-		wantEncoded := mime.BEncoding.Encode("UTF-8", want) // as weedd returns a value that is not ASCII
-		if got != want && got != wantEncoded {
+		if got != want && got != mime.BEncoding.Encode("UTF-8", want) { // weedd encodes a value that is not ASCII
 			return "its header " + name + " differs"
 		}
 	}
 	return ""
-}
-
-// mustComeUnchanged reports whether weedd should return a header of the source's answer about a version as it is.
-func (c *comparison) mustComeUnchanged(name, value string) bool {
-	// A header that the source also sends about the bucket is the server's. But each version has its own Content-Type.
-	isOfServer := c.source.usual[name] != nil && name != "Content-Type"
-	if isOfServer || value == "" {
-		return false
-	}
-	return objects.IsMetaHeader(name) && !isRecoded(name, value)
 }

@@ -23,59 +23,45 @@ const longTransfer = 4 << 20
 
 // isSame reports whether weedd's version is the listed one, leaving aside its tags and lock.
 func (s *Source) isSame(stored, listed *metadata.Object) bool {
-	if compareOrder(stored, listed) != 0 || stored.DeleteMarker != listed.DeleteMarker {
-		return false
-	}
-	hasSameBytes := s.hasETag(stored, listed.ETag) && stored.Size == listed.Size
-	return hasSameBytes && stored.Modified.Equal(listed.Modified)
+	return compareOrder(stored, listed) == 0 && stored.DeleteMarker == listed.DeleteMarker &&
+		s.hasETag(stored, listed.ETag) && stored.Size == listed.Size && stored.Modified.Equal(listed.Modified)
 }
 
-// bring makes weedd's copy of a listed version equal to that version. stored is the copy that weedd has now, or nil. If
-// the import may only add to the bucket, bring refuses to replace that copy.
-func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) error {
-	isIrreplaceable := stored != nil && r.Bucket.Import.AddsOnly
-	if isIrreplaceable && !r.Source.isSame(stored, &v.Object) { // refuse before any bytes are read
+// bring makes weedd's copy of a listed version equal to that version. stored is the copy that weedd has now, or nil.
+func (r *run) bring(ctx context.Context, v *version, stored *metadata.Object) (err error) {
+	// Refuse before any bytes are read.
+	if stored != nil && r.Bucket.Import.AddsOnly && !r.Source.isSame(stored, &v.Object) {
 		return s3error.New(s3error.ImportAddsOnly, "The source has replaced it.")
 	}
 	t := &transfer{run: r, version: v, condition: conditionOn(v, stored)}
 	if v.DeleteMarker {
-		return t.bringMarker(ctx, stored)
+		effect := Counts{Copied: 1}
+		if stored != nil && !stored.DeleteMarker {
+			effect.Removed, effect.RemovedBytes = 1, stored.Size
+		}
+		return r.change(ctx, effect, func() error {
+			_, err := r.Bucket.Write(ctx, t.target(), metadata.Content{}, nil)
+			return err
+		})
 	}
-	return t.bringVersion(ctx, stored)
-}
-
-// bringMarker writes a delete marker. If that replaces a stored version, it counts as a removal too.
-func (t *transfer) bringMarker(ctx context.Context, stored *metadata.Object) error {
-	effect := Counts{Copied: 1}
-	if stored != nil && !stored.DeleteMarker {
-		effect.Removed, effect.RemovedBytes = 1, stored.Size
-	}
-	return t.change(ctx, effect, func() error {
-		_, err := t.Bucket.Write(ctx, t.target(), metadata.Content{}, nil)
-		return err
-	})
-}
-
-// bringVersion copies a version that weedd lacks, replaces one that differs, or only updates its tags and its lock.
-func (t *transfer) bringVersion(ctx context.Context, stored *metadata.Object) (err error) {
-	if t.isDescribed, err = t.describe(ctx, t.version); err != nil {
+	t.isDescribed, err = r.describe(ctx, v)
+	if err != nil {
 		return err
 	}
 	switch {
 	case stored == nil:
 		err = t.copy(ctx)
-	case !t.Source.isSame(stored, &t.Object):
+	case !r.Source.isSame(stored, &v.Object):
 		err = t.replace(ctx, *stored)
-	case t.isDescribed && !haveSameDetails(stored.Meta, t.Meta):
-		updated := t.Object
+	case t.isDescribed && !haveSameDetails(stored.Meta, v.Meta):
+		updated := v.Object
 		updated.ETag = stored.ETag // with a customer key, weedd may keep another ETag than the source; see disguised
-		err = t.change(ctx, Counts{Updated: 1}, func() error { return t.Bucket.Update(ctx, updated) })
+		err = r.change(ctx, Counts{Updated: 1}, func() error { return r.Bucket.Update(ctx, updated) })
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		r.noteDetails(v)
 	}
-	t.noteDetails(t.version)
-	return nil
+	return err
 }
 
 // replace copies the version over a stored one. The metadata refuses to replace a locked version, so the stored one is
@@ -84,21 +70,20 @@ func (t *transfer) replace(ctx context.Context, stored metadata.Object) error {
 	if stored.Meta.Lock == (metadata.Lock{}) {
 		return t.copy(ctx)
 	}
-	if err := t.setLock(ctx, stored, metadata.Lock{}); err != nil {
+	update := func(to metadata.Object) error {
+		return t.change(ctx, Counts{}, func() error { return t.Bucket.Update(ctx, to) })
+	}
+	unlocked := stored
+	unlocked.Meta.Lock = metadata.Lock{}
+	if err := update(unlocked); err != nil {
 		return err
 	}
 	copyErr := t.copy(ctx) // the new copy gets the source's lock
 	if copyErr == nil {
 		return nil
 	}
-	relockErr := t.setLock(ctx, stored, stored.Meta.Lock) // the stored version may now stay for good
+	relockErr := update(stored) // the stored version may now stay for good
 	return cmp.Or(relockErr, copyErr)
-}
-
-// setLock changes the lock of a stored version, without counting that as an update.
-func (r *run) setLock(ctx context.Context, stored metadata.Object, lock metadata.Lock) error {
-	stored.Meta.Lock = lock
-	return r.change(ctx, Counts{}, func() error { return r.Bucket.Update(ctx, stored) })
 }
 
 // conditionOn returns the condition for writing v: that weedd still has stored, which may be nil. So a slow request or
@@ -139,10 +124,22 @@ func (t *transfer) target() admincall.ImportedVersion {
 	return admincall.ImportedVersion{Object: t.Object, Condition: t.condition}
 }
 
-// copy stores the version in weedd, counts it, and notes what it has lost on the way.
 func (t *transfer) copy(ctx context.Context) error {
 	t.checkpoint()
-	if err := t.copyBytes(ctx); err != nil {
+	md5InETag, partCount := parseETag(t.ETag)
+	header, err := t.findKey(ctx)
+	switch {
+	case err != nil:
+	case t.CountOnly:
+		t.count(Counts{CopiedBytes: t.Size})
+	case t.customerKey != nil:
+		err = t.copyEncrypted(ctx, header)
+	case partCount > 0 || t.Size > metadata.MaxPutSize:
+		err = t.copyParts(ctx, md5InETag, partCount)
+	default:
+		err = t.copyWhole(ctx, md5InETag)
+	}
+	if err != nil {
 		return err
 	}
 	t.count(Counts{Copied: 1})
@@ -155,36 +152,13 @@ func (t *transfer) copy(ctx context.Context) error {
 	return nil
 }
 
-// copyBytes copies the version in the way that fits it: encrypted with its customer key, in parts, or whole. In a
-// pass that only counts it copies nothing, but still fails if the version is known to need a key that is missing.
-func (t *transfer) copyBytes(ctx context.Context) error {
-	md5InETag, partCount := parseETag(t.ETag)
-	header, err := t.findKey(ctx)
-	if err != nil {
-		return err
-	}
-	switch {
-	case t.CountOnly:
-		t.count(Counts{CopiedBytes: t.Size})
-		return nil
-	case t.customerKey != nil:
-		return t.copyEncrypted(ctx, header)
-	case partCount > 0 || t.Size > metadata.MaxPutSize:
-		return t.copyParts(ctx, md5InETag, partCount)
-	}
-	return t.copyWhole(ctx, md5InETag)
-}
-
-// parseETag takes apart an ETag of the form MD5 or MD5-PARTS. sum is nil unless the ETag begins with what looks like
-// an MD5. parts is 0 unless it ends with a valid number of parts.
+// parseETag returns the MD5 that an ETag seems to have, or nil, and its number of parts, or 0.
 func parseETag(etag string) (sum *[md5.Size]byte, parts int) {
 	digits, suffix, _ := strings.Cut(etag, "-")
 	if b, err := hex.DecodeString(digits); err == nil && len(b) == md5.Size {
 		sum = (*[md5.Size]byte)(b)
 	}
-	n, err := strconv.Atoi(suffix)
-	isInRange := 1 <= n && n <= metadata.MaxParts
-	if err == nil && isInRange {
+	if n, err := strconv.Atoi(suffix); err == nil && n > 0 && n <= metadata.MaxParts {
 		parts = n
 	}
 	return sum, parts
@@ -237,8 +211,7 @@ func (t *transfer) copyWithStatedSums(ctx context.Context, md5InETag *[md5.Size]
 	})
 }
 
-// copyWithMeasuredSums reads the version once to learn its sums, which it returns, and again to store it. It drops a
-// stated checksum that is not the measured one.
+// copyWithMeasuredSums reads the version once to learn its sums, which it returns, and again to store it.
 func (t *transfer) copyWithMeasuredSums(ctx context.Context) (sums, error) {
 	whole := span{size: t.Size}
 	measured, err := t.Source.digest(ctx, &t.Object, whole, t.Checksum.Algorithm)
@@ -260,13 +233,10 @@ func (t *transfer) writeWhole(ctx context.Context, sum *[md5.Size]byte, d *downl
 	return err
 }
 
-// takeHeader sets the version's headers, user metadata and lock from the source's answer about the whole version. It
-// also fetches the tags, if the answer says that there are some and they are not known yet.
+// takeHeader sets the version's headers, user metadata, tags and lock from the source's answer about the whole version.
 func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err error) {
 	tags := t.Meta.Tags
-	tagCount := header.Get("X-Amz-Tagging-Count")
-	hasTags := tagCount != "" && tagCount != "0"
-	if hasTags && !t.isDescribed {
+	if count := header.Get("X-Amz-Tagging-Count"); !t.isDescribed && count != "" && count != "0" {
 		if tags, err = t.readTags(ctx, t.version); err != nil {
 			return err
 		}
@@ -274,8 +244,7 @@ func (t *transfer) takeHeader(ctx context.Context, header http.Header) (err erro
 	return t.setMeta(t.version, header, tags)
 }
 
-// send downloads a span of the version, and hands the download to write. It begins anew after a transient failure of
-// either side. A long span first waits for its turn.
+// send downloads a span of the version, and hands it to write. It begins anew after a transient failure of either side.
 func (t *transfer) send(ctx context.Context, of span, write func(*download) error) error {
 	if of.size >= longTransfer {
 		if err := t.long.Acquire(ctx, 1); err != nil {
@@ -283,29 +252,24 @@ func (t *transfer) send(ctx context.Context, of span, write func(*download) erro
 		}
 		defer t.long.Release(1)
 	}
-	return Repeat(ctx, func() error { return t.sendOnce(ctx, of, write) })
-}
-
-// sendOnce is one attempt of send. It counts the bytes as copied while they move, and takes that back if write fails.
-func (t *transfer) sendOnce(ctx context.Context, of span, write func(*download) error) error {
-	d, err := t.Source.read(ctx, &t.Object, of)
-	if err != nil {
+	return Repeat(ctx, func() error {
+		d, err := t.Source.read(ctx, &t.Object, of)
+		if err != nil {
+			return err
+		}
+		defer d.Body.Close()
+		// If the read needed another customer key than findKey has found, the source has replaced the object since.
+		if d.Request != nil && !t.isItsKey(t.Source.keyOf(d.Response)) { // an empty part needs no request
+			return errChanged
+		}
+		var sent atomic.Int64
+		d.moved = func(n int64) {
+			sent.Add(n)
+			t.count(Counts{CopiedBytes: n})
+		}
+		if err = write(d); err != nil {
+			t.count(Counts{CopiedBytes: -sent.Load()})
+		}
 		return err
-	}
-	defer d.Body.Close()
-	wasRequested := d.Request != nil // an empty part needs no request
-	// If the read needed another customer key than findKey has found, the source has replaced the object since.
-	if wasRequested && !t.isItsKey(t.Source.keyOf(d.Response)) {
-		return errChanged
-	}
-	var sent atomic.Int64
-	d.moved = func(n int64) {
-		sent.Add(n)
-		t.count(Counts{CopiedBytes: n})
-	}
-	if err := write(d); err != nil {
-		t.count(Counts{CopiedBytes: -sent.Load()})
-		return err
-	}
-	return nil
+	})
 }

@@ -113,9 +113,8 @@ func disguised(key *customerkey.Key, etag string) string {
 	return key.Disguise(etag)
 }
 
-// hasETag reports whether weedd's version has the source's ETag. A version with a customer key may have it disguised,
-// as a digest made with that key. If this run does not know the key, hasETag cannot tell and reports true, so the
-// caller must compare time and size too.
+// hasETag reports whether weedd's version has the source's ETag, or its disguise: a digest made with a customer key.
+// If this run does not know that key, hasETag reports true, so the caller must compare time and size too.
 func (s *Source) hasETag(stored *metadata.Object, etag string) bool {
 	if stored.ETag == etag {
 		return true
@@ -131,10 +130,10 @@ func (s *Source) hasETag(stored *metadata.Object, etag string) bool {
 // findKey asks the source which customer key the version needs, and sets t.customerKey to that key or nil. It returns
 // the headers of the answer, and fails if no key fits. If the operator has given no keys, it asks nothing.
 func (t *transfer) findKey(ctx context.Context) (http.Header, error) {
+	if len(t.Source.customerKeys) == 0 && t.needsCustomerKey {
+		return nil, errNoCustomerKey
+	}
 	if len(t.Source.customerKeys) == 0 {
-		if t.needsCustomerKey {
-			return nil, errNoCustomerKey
-		}
 		return nil, nil
 	}
 	resp, err := t.Source.head(ctx, http.MethodHead, &t.Object)
@@ -147,12 +146,9 @@ func (t *transfer) findKey(ctx context.Context) (http.Header, error) {
 
 // isItsKey reports whether a read has used the customer key that findKey has found. Either key may be nil.
 func (t *transfer) isItsKey(key *customerkey.Key) bool {
-	if key == t.customerKey {
-		return true
-	}
 	// MinIO admits a GET of an empty version with any key, although it checks the key of a HEAD.
-	bothHaveKeys := key != nil && t.customerKey != nil
-	return t.Size == 0 && bothHaveKeys
+	anyKeyFits := t.Size == 0 && key != nil && t.customerKey != nil
+	return key == t.customerKey || anyKeyFits
 }
 
 // copyEncrypted copies a version that has a customer key. It reads the bytes twice: first to learn their MD5, which the
@@ -199,8 +195,7 @@ func (t *transfer) digestEach(ctx context.Context, parts []part) error {
 	})
 }
 
-// encryptedTarget returns the version as weedd is to store it: with a value by which weedd can recognize its customer
-// key, and without its checksum, which is of the plain bytes.
+// encryptedTarget returns the version with a check of its customer key, and without its checksum of the plain bytes.
 func (t *transfer) encryptedTarget() admincall.ImportedVersion {
 	target := t.target()
 	target.Checksum, target.KeyCheck = metadata.Checksum{}, t.customerKey.NewCheck()
@@ -216,7 +211,6 @@ func isDigestOfPlainBytes(ofETag *[md5.Size]byte, parts []part) bool {
 	return ofETag != nil && (*ofETag == parts[0].read.md5 || giveETag(parts, ofETag))
 }
 
-// writeEncryptedWhole stores the version in one piece. It removes the version again if other bytes have arrived.
 func (t *transfer) writeEncryptedWhole(ctx context.Context, target admincall.ImportedVersion, whole *part) error {
 	write := func(stamp customerkey.Stamp, body io.Reader) ([md5.Size]byte, error) {
 		return t.Bucket.Write(ctx, target, metadata.Content{Customer: stamp}, body)
@@ -228,46 +222,34 @@ func (t *transfer) writeEncryptedWhole(ctx context.Context, target admincall.Imp
 	return err
 }
 
-// writeEncryptedParts stores the version as an upload in parts. It drops that upload if a part fails.
+// writeEncryptedParts stores the version as an upload in parts. It drops an upload that an earlier pass has left, since
+// nothing shows which plain bytes the parts of that one have.
 func (t *transfer) writeEncryptedParts(ctx context.Context, target admincall.ImportedVersion, parts []part) error {
 	target.PartCount = len(parts)
-	u, err := fetch(ctx, func() (*admincall.ImportedUpload, error) { return t.beginFreshUpload(ctx, target) })
+	u, err := fetch(ctx, func() (*admincall.ImportedUpload, error) {
+		u, err := t.Bucket.Upload(ctx, target)
+		if err != nil || u.KeyCheck == target.KeyCheck { // each transfer makes a new check, so this upload is its own
+			return u, err
+		}
+		if err := u.Abort(ctx); err != nil {
+			return nil, err
+		}
+		return t.Bucket.Upload(ctx, target)
+	})
 	if err != nil {
 		return err
 	}
-	writePart := func(ctx context.Context, number int, p *part) error {
-		return t.sendEncrypted(ctx, target.KeyCheck, p, partWriter(ctx, u, number, p.size))
+	err = forEachPart(ctx, parts, func(ctx context.Context, number int, p *part) error {
+		write := func(stamp customerkey.Stamp, body io.Reader) ([md5.Size]byte, error) {
+			return u.WritePart(ctx, number, p.size, metadata.Content{Customer: stamp}, body)
+		}
+		return t.sendEncrypted(ctx, target.KeyCheck, p, write)
+	})
+	if err == nil {
+		return Repeat(ctx, func() error { return u.Complete(ctx) })
 	}
-	if err := forEachPart(ctx, parts, writePart); err != nil {
-		_ = u.Abort(ctx) // if this fails, the next pass or the end of the import drops the upload
-		return err
-	}
-	return Repeat(ctx, func() error { return u.Complete(ctx) })
-}
-
-// beginFreshUpload begins the upload of an encrypted version. It drops an upload that an earlier pass has left,
-// since nothing shows which plain bytes the parts of that one have.
-func (t *transfer) beginFreshUpload(
-	ctx context.Context, target admincall.ImportedVersion,
-) (*admincall.ImportedUpload, error) {
-	u, err := t.Bucket.Upload(ctx, target)
-	if err != nil {
-		return u, err
-	}
-	if u.KeyCheck == target.KeyCheck { // each transfer makes a new check, so this upload is its own
-		return u, nil
-	}
-	if err := u.Abort(ctx); err != nil {
-		return nil, err
-	}
-	return t.Bucket.Upload(ctx, target)
-}
-
-// partWriter returns the writer for one part of an upload.
-func partWriter(ctx context.Context, u *admincall.ImportedUpload, number int, size int64) cipherWriter {
-	return func(stamp customerkey.Stamp, body io.Reader) ([md5.Size]byte, error) {
-		return u.WritePart(ctx, number, size, metadata.Content{Customer: stamp}, body)
-	}
+	_ = u.Abort(ctx) // if this fails, the next pass or the end of the import drops the upload
+	return err
 }
 
 var errDamagedOnTheWay = s3error.New(s3error.BadDigest,
@@ -282,17 +264,14 @@ func (t *transfer) sendEncrypted(ctx context.Context, check customerkey.Check, p
 	return t.send(ctx, p.span, func(plain *download) error {
 		plain.hash, plain.wantedSum = md5.New(), p.read.md5[:]
 		stamp, stream := t.customerKey.NewPart(check) // each attempt needs a new stamp
-		encrypted := cipher.StreamReader{S: stream, R: plain}
 		sent := md5.New()
-		arrived, err := write(stamp, io.TeeReader(encrypted, sent))
+		arrived, err := write(stamp, io.TeeReader(cipher.StreamReader{S: stream, R: plain}, sent))
 		switch {
 		case errors.Is(err, errChecksum):
 			return errReadsDiffer
-		case err != nil:
-			return err
-		case arrived != [md5.Size]byte(sent.Sum(nil)):
+		case err == nil && arrived != [md5.Size]byte(sent.Sum(nil)):
 			return errDamagedOnTheWay
 		}
-		return nil
+		return err
 	})
 }

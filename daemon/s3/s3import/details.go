@@ -18,8 +18,7 @@ import (
 )
 
 // checkRights fails unless the credentials may read the tags and the lock of v. Without those rights, the source's
-// answers would leave them out without an error. A refusal for another reason, such as that v has no lock, passes. It
-// also sets r.lacksTags if the source knows no tags.
+// answers would leave them out without an error. It also sets lacksTags.
 func (r *run) checkRights(ctx context.Context, v *version) error {
 	type need struct{ query, rights string }
 	needs := []need{{"tagging", "s3:GetObjectTagging and s3:GetObjectVersionTagging"}}
@@ -28,15 +27,12 @@ func (r *run) checkRights(ctx context.Context, v *version) error {
 	}
 	for _, need := range needs {
 		err := r.Source.Get(ctx, v.Key, versionQuery(&v.Object, need.query, ""), nil)
-		refusal := refusalOf(err)
-		switch {
+		switch refusal := refusalOf(err); {
 		case refusal.Status == http.StatusForbidden:
 			const lost = "or tags and locks would be lost"
 			return fmt.Errorf("the credentials need %s at the source, %s (%v)", need.rights, lost, err)
 		case refusal.Status == http.StatusNotImplemented, refusal.Code == "NotImplemented":
-			if need.query == "tagging" {
-				r.lacksTags = true
-			}
+			r.lacksTags = r.lacksTags || need.query == "tagging"
 		case err != nil && refusal.Code == "": // the source has not answered
 			return err
 		}
@@ -55,32 +51,21 @@ func (r *run) describe(ctx context.Context, v *version) (isDescribed bool, _ err
 		}
 		return true, r.setMeta(v, v.header, tags)
 	}
-	undescribedSoFar := r.timing.undescribed.Add(1)
-	mustAsk := r.Thorough || undescribedSoFar <= sampleSize
-	if !mustAsk {
+	if r.timing.undescribed.Add(1) > sampleSize && !r.Thorough {
 		return false, nil
 	}
-	header, tags, err := r.askForDetails(ctx, v)
-	if err != nil {
-		return false, err
-	}
-	return true, r.setMeta(v, header, tags)
-}
-
-// askForDetails gets the headers and the tags of a version from the source, and measures how long that takes.
-func (r *run) askForDetails(ctx context.Context, v *version) (http.Header, []metadata.Pair, error) {
 	began := time.Now()
 	resp, err := r.Source.head(ctx, http.MethodHead, &v.Object)
 	if err != nil {
-		return nil, nil, err
+		return false, err
 	}
 	tags, err := r.readTags(ctx, v) // not each source counts them in a header
 	if err != nil {
-		return nil, nil, err
+		return false, err
 	}
 	r.timing.asked.Add(1)
 	r.timing.asking.Add(int64(time.Since(began)))
-	return resp.Header, tags, nil
+	return true, r.setMeta(v, resp.Header, tags)
 }
 
 func (r *run) readTags(ctx context.Context, v *version) (tags []metadata.Pair, err error) {
@@ -100,14 +85,12 @@ func (r *run) readTags(ctx context.Context, v *version) (tags []metadata.Pair, e
 	return tags, err
 }
 
-// setMeta fills in all that the headers of an answer and the tags say about a version. It fails with an unstorableError
-// if weedd cannot keep that.
+// setMeta fills in v from the headers of an answer and from tags. An unstorableError says that weedd cannot keep them.
 func (r *run) setMeta(v *version, header http.Header, tags []metadata.Pair) error {
 	v.needsCustomerKey = header.Get(customerkey.OfObject.Algorithm) != ""
 	v.isEncrypted = header.Get(s3request.EncryptionHeader) != ""
 	// An ETag that only looks like an MD5 misleads clients, unless its "-" and number of parts show that it is none.
-	hasParts := strings.Contains(v.ETag, "-")
-	v.isOpaque = hasOpaqueETag(header) && !hasParts
+	v.isOpaque = hasOpaqueETag(header) && !strings.Contains(v.ETag, "-")
 	v.Meta = objects.MetaOfAnswer(header)
 	v.otherHeaders = r.Source.otherHeaders(header)
 	v.Meta.Tags = slices.SortedFunc(slices.Values(tags), compareNames)
@@ -135,8 +118,7 @@ func hasValueBeyondASCII(p metadata.Pair) bool {
 	return strings.ContainsFunc(p.Value, func(c rune) bool { return c > unicode.MaxASCII })
 }
 
-// noteDetails adds the lock of a version that has come to the sums of the pass. It also notes a finding if weedd
-// differs from the source in that version's user metadata, kind of ETag, encryption or storage class.
+// noteDetails notes the lock of a version that has come, and how weedd's copy differs from the source's.
 func (r *run) noteDetails(v *version) {
 	r.noteLock(v.Meta.Lock)
 	if i := slices.IndexFunc(v.Meta.User, hasValueBeyondASCII); i >= 0 {

@@ -239,23 +239,18 @@ func (t *tally) noteMany(kind Kind, n int64, o *metadata.Object, detail string) 
 	example := Finding{Kind: kind, Key: o.Key, Version: o.SourceID, Detail: detail}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.result.addFindings(n, example)
-	if t.tell != nil {
-		t.tell(example)
-	}
-}
-
-// addFindings counts n findings of the example's kind. It keeps r.Findings sorted by kind.
-func (r *Result) addFindings(n int64, example Finding) {
 	byKind := func(f Findings, k Kind) int { return cmp.Compare(f.Kind, k) }
-	i, found := slices.BinarySearchFunc(r.Findings, example.Kind, byKind)
+	i, found := slices.BinarySearchFunc(t.result.Findings, kind, byKind)
 	if !found {
-		r.Findings = slices.Insert(r.Findings, i, Findings{Kind: example.Kind})
+		t.result.Findings = slices.Insert(t.result.Findings, i, Findings{Kind: kind})
 	}
-	ofKind := &r.Findings[i]
+	ofKind := &t.result.Findings[i]
 	ofKind.Count += n
 	if len(ofKind.Examples) < maxExamples {
 		ofKind.Examples = append(ofKind.Examples, example)
+	}
+	if t.tell != nil {
+		t.tell(example)
 	}
 }
 

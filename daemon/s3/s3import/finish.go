@@ -18,9 +18,8 @@ const quietTime = 5 * time.Second
 // Changes returns how many versions the passes have changed, or would.
 func (c Counts) Changes() int64 { return c.Copied + c.Removed + c.Updated }
 
-// Settle waits for quietTime, and makes the thorough last pass, which also compares tags and locks. It fails if that
-// pass still finds something to change, since applications may then still write to the source. An earlier pass must
-// have copied everything.
+// Settle waits for quietTime, and makes the thorough last pass, after one that has copied everything. It fails if the
+// last pass still finds something to change, since applications may then still write to the source.
 func (m *Import) Settle(ctx context.Context) error {
 	if !pace.Sleep(ctx, quietTime) {
 		return ctx.Err()
@@ -29,13 +28,8 @@ func (m *Import) Settle(ctx context.Context) error {
 		return err
 	}
 	sum, err := m.Run(ctx, lastRound)
-	if err != nil {
-		return err
-	}
-	// Only a thorough pass sees changed tags and locks, so such changes may be old.
-	// They count only if a second pass finds more.
 	hasOnlyUpdated := sum.Updated > 0 && sum.Changes() == sum.Updated
-	if hasOnlyUpdated {
+	if err == nil && hasOnlyUpdated { // only a thorough pass sees changed tags and locks, so these may be old changes
 		sum, err = m.Run(ctx, lastRound)
 	}
 	return m.checkQuiet(sum, err)
@@ -98,7 +92,6 @@ func (m *Import) previewFinish(ctx context.Context, b *Bucket) error {
 	return m.countExpiring(ctx, b)
 }
 
-// countExpiring sets b.Expiring to what the bucket's lifecycle rules would delete now.
 func (m *Import) countExpiring(ctx context.Context, b *Bucket) error {
 	b.Expiring = lifecycle.Totals{}
 	scan := metadata.Scan{At: time.Now().UTC()}
@@ -121,37 +114,31 @@ func (m *Import) countExpiring(ctx context.Context, b *Bucket) error {
 
 // Finish ends the import of the pending buckets for good, which opens them to clients. Preview must have run before.
 func (m *Import) Finish(ctx context.Context) error {
-	return m.each(ctx, func(b *Bucket) error { return b.finish(ctx) })
-}
-
-func (b *Bucket) finish(ctx context.Context) error {
-	if err := Repeat(ctx, func() error { return b.stored.Finish(ctx) }); err != nil {
+	return m.each(ctx, func(b *Bucket) error {
+		err := Repeat(ctx, func() error { return b.stored.Finish(ctx) })
+		if err == nil {
+			b.State, b.Finished = Finished, time.Now().UTC().Truncate(time.Second)
+		}
 		return err
-	}
-	b.State, b.Finished = Finished, time.Now().UTC().Truncate(time.Second)
-	return nil
+	})
 }
 
 // Abort deletes the pending buckets. Its progress counts their versions as removed.
 func (m *Import) Abort(ctx context.Context) error {
-	return m.each(ctx, func(b *Bucket) error { return m.abortBucket(ctx, b) })
-}
-
-// abortBucket deletes weedd's copy of one bucket, and counts its versions as removed while they go.
-func (m *Import) abortBucket(ctx context.Context, b *Bucket) error {
-	if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil {
+	return m.each(ctx, func(b *Bucket) error {
+		if err := Repeat(ctx, func() error { return m.open(ctx, b) }); err != nil {
+			return err
+		}
+		progress := func(left metadata.Usage) {
+			removed := b.Versions + b.Markers - versionsAndMarkers(left)
+			m.Progress.add(Counts{Removed: removed - b.Removed})
+			b.Removed = removed
+		}
+		err := Repeat(ctx, func() error { return b.stored.Abort(ctx, progress) })
+		if err == nil {
+			progress(metadata.Usage{}) // nothing is left, but Abort does not report its last step
+			b.State = Aborted
+		}
 		return err
-	}
-	countRemoved := func(left metadata.Usage) {
-		removedSoFar := b.Versions + b.Markers - versionsAndMarkers(left)
-		m.Progress.add(Counts{Removed: removedSoFar - b.Removed}) // Progress has the earlier ones already
-		b.Removed = removedSoFar
-	}
-	if err := Repeat(ctx, func() error { return b.stored.Abort(ctx, countRemoved) }); err != nil {
-		return err
-	}
-	nothingLeft := metadata.Usage{}
-	countRemoved(nothingLeft) // Abort does not report its last step
-	b.State = Aborted
-	return nil
+	})
 }

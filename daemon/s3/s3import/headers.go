@@ -19,21 +19,16 @@ var transportHeaders = strings.Fields(`Accept-Ranges Access-Control- Age Connect
 func (s *Source) otherHeaders(header http.Header) string {
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(header)) {
-		if objects.IsMetaHeader(name) {
-			if isRecoded(name, strings.Join(header[name], ",")) {
-				changes = append(changes, name+" is recoded")
-			}
-		} else if !s.isServerHeader(name) {
+		beginsName := func(start string) bool { return strings.HasPrefix(name, start) }
+		isTransport := slices.ContainsFunc(transportHeaders, beginsName)
+		switch isKept := objects.IsMetaHeader(name); {
+		case isKept && isRecoded(name, strings.Join(header[name], ",")):
+			changes = append(changes, name+" is recoded")
+		case !isKept && !isTransport && s.usual[name] == nil:
 			changes = append(changes, name+" is dropped")
 		}
 	}
 	return strings.Join(changes, ", ")
-}
-
-// isServerHeader reports whether a header comes from the server or a proxy, and is no property of a version.
-func (s *Source) isServerHeader(name string) bool {
-	beginsName := func(start string) bool { return strings.HasPrefix(name, start) }
-	return slices.ContainsFunc(transportHeaders, beginsName) || s.usual[name] != nil
 }
 
 // isRecoded reports whether weedd stores another value for a header than the source has. weedd turns Latin-1 into

@@ -93,8 +93,7 @@ func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 		} `xml:"Buckets>Bucket"`
 	}
 	switch err := server.Get(ctx, "", nil, &list); {
-	case s3client.HasCode(err, "AccessDenied") && !m.isForAllBuckets():
-		// The named buckets need no list, so go on with an empty one.
+	case s3client.HasCode(err, "AccessDenied") && len(m.Names) > 0: // the named buckets need no list
 	case s3client.HasCode(err, "AccessDenied"):
 		return nil, fmt.Errorf("the credentials are wrong, or may not list the buckets of the source; "+
 			"if so, name the buckets after the URL (%w)", err)
@@ -109,9 +108,8 @@ func (m *Import) listSource(ctx context.Context) (map[string]time.Time, error) {
 	return created, nil
 }
 
-// add inserts the chosen buckets that m.Buckets lacks, and renews the time of creation of those that it has. It also
-// notes in m.isImported which of weedd's buckets are from this source. created says when each bucket of the source was
-// created. It is nil if the source was not asked.
+// add inserts the chosen buckets that m.Buckets lacks, renews the time of creation of the others, and sets isImported.
+// created says when each bucket of the source was created. It is nil if the source was not asked.
 func (m *Import) add(ctx context.Context, created map[string]time.Time) error {
 	stored, err := m.listStore(ctx)
 	if err != nil {
@@ -132,8 +130,7 @@ func (m *Import) add(ctx context.Context, created map[string]time.Time) error {
 	return nil
 }
 
-// chosenNames returns the buckets that the operator has named. Without such names it returns the source's buckets, and
-// the unfinished ones that weedd has from that source. A bucket that is both appears twice.
+// chosenNames returns m.Names, or else the source's buckets and the unfinished ones from there. A name may come twice.
 func (m *Import) chosenNames(atSource map[string]time.Time, stored map[string]*metadata.Bucket) (names []string) {
 	if len(m.Names) > 0 {
 		return m.Names
@@ -149,23 +146,19 @@ func (m *Import) chosenNames(atSource map[string]time.Time, stored map[string]*m
 	return names
 }
 
-// listStore returns all of weedd's buckets, by name.
 func (m *Import) listStore(ctx context.Context) (map[string]*metadata.Bucket, error) {
 	stored := map[string]*metadata.Bucket{}
-	page := metadata.Page{Limit: metadata.MaxPage}
-	for {
+	for page, more := (metadata.Page{Limit: metadata.MaxPage}), true; more; {
 		answer, err := m.Store.Ask(ctx, metadata.Query{ListBuckets: &page})
 		if err != nil {
 			return nil, err
 		}
 		for _, b := range answer.Buckets {
-			stored[b.Name] = &b
-			page.After = b.Name
+			stored[b.Name], page.After = &b, b.Name
 		}
-		if !answer.More {
-			return stored, nil
-		}
+		more = answer.More
 	}
+	return stored, nil
 }
 
 // Pending returns the buckets that the import may still change.
@@ -180,11 +173,9 @@ func (m *Import) each(ctx context.Context, do func(*Bucket) error) error {
 	for _, b := range m.Pending() {
 		err := do(b)
 		b.Error = "" // only the latest step counts
-		// The source has lost the bucket that is being copied if it has none of that name now, or seemingly a new one.
 		b.isLost = b.State == Importing && volume.IsAny(err, errNoBucket, errCreatedAnew, errMayBeAnew)
 		switch {
 		case err == nil:
-			continue
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(err, admin.ErrNoMaster):
@@ -204,7 +195,6 @@ func isOvertaken(err error) bool {
 	return code == s3error.BucketAlreadyExists || code == s3error.NoSuchImport || code == s3error.NoSuchBucket
 }
 
-// explainFailure returns the text for a bucket that has failed. If the source has lost it, that includes the ways out.
 func (m *Import) explainFailure(b *Bucket, err error) string {
 	switch {
 	case errors.Is(err, errCreatedAnew):
@@ -228,8 +218,7 @@ func (m *Import) commandFor(b *Bucket, flags ...string) string {
 	return m.CommandLine(append([]string{"s3", "import", m.Server.Endpoint, b.Name}, flags...)...)
 }
 
-// explainRegion adds advice to an error by which the source refuses the region: where that region was set, and which
-// one to use. Any other error is returned as it is.
+// explainRegion adds advice to an error by which the source refuses the region. It returns any other error as it is.
 func (m *Import) explainRegion(err error) error {
 	refusal, region := refusalOf(err), m.Server.Signer.Region
 	isAboutRegion := refusal.Code == "AuthorizationHeaderMalformed" || refusal.Code == "InvalidRegion"
@@ -265,7 +254,6 @@ func (m *Import) Run(ctx context.Context, round Round) (sum Counts, _ error) {
 	return sum, err
 }
 
-// pass brings the settings of one bucket, and then makes one pass over its versions.
 func (m *Import) pass(ctx context.Context, b *Bucket, round Round) (Counts, error) {
 	source, err := m.openSource(ctx, b)
 	if err != nil {
@@ -326,7 +314,6 @@ func (m *Import) newPass(ctx context.Context, b *Bucket, source *Source, s *sett
 	}
 }
 
-// runCounting makes a pass that only counts. After a whole one, it records how many versions are left to copy.
 func (m *Import) runCounting(ctx context.Context, b *Bucket, p Pass, round Round) (Counts, error) {
 	result, err := p.Run(ctx)
 	b.record(result, round, err == nil)
@@ -362,12 +349,15 @@ func (m *Import) tellerOf(b *Bucket) func(Finding) {
 
 // prepare makes weedd's bucket ready for a pass: it opens or creates the bucket, checks that the source still has the
 // one that was copied, and applies the settings. A round that only counts creates and applies nothing.
-func (m *Import) prepare(ctx context.Context, b *Bucket, source *Source, s *settings, round Round) error {
-	if err := m.openOrCreate(ctx, b, s, round); err != nil {
-		return err
+func (m *Import) prepare(ctx context.Context, b *Bucket, source *Source, s *settings, round Round) (err error) {
+	switch {
+	case b.State == Importing:
+		err = m.open(ctx, b)
+	case !round.onlyCounts():
+		b.stored, err = s.begin(ctx, m.Store, m.Server.Endpoint, b.created)
 	}
-	if b.stored == nil { // the bucket is new, and the round only counts
-		return nil
+	if err != nil || b.stored == nil { // it stays nil if the bucket is new, and the round only counts
+		return err
 	}
 	b.State = Importing
 	if err := b.checkSame(ctx, source); err != nil {
@@ -385,27 +375,12 @@ func (m *Import) prepare(ctx context.Context, b *Bucket, source *Source, s *sett
 	return m.configure(ctx, b, s)
 }
 
-// openOrCreate sets b.stored to weedd's bucket. It creates a new bucket, unless the round only counts.
-func (m *Import) openOrCreate(ctx context.Context, b *Bucket, s *settings, round Round) (err error) {
-	if b.State == Importing {
-		return m.open(ctx, b)
-	}
-	if round.onlyCounts() {
-		return nil
-	}
-	b.stored, err = s.begin(ctx, m.Store, m.Server.Endpoint, b.created)
-	return err
-}
-
 // configure gives weedd's bucket the source's settings, unless it has them already.
 func (m *Import) configure(ctx context.Context, b *Bucket, s *settings) error {
 	change, differs := s.updateOf(&b.stored.Bucket)
-	if !differs {
-		return nil
-	}
 	// weedd respells a policy that names missing keys, so such a policy differs even after it was applied.
 	wasAppliedByThisRun := b.applied != nil && b.applied.HasSettingsOf(&s.Bucket)
-	if wasAppliedByThisRun {
+	if !differs || wasAppliedByThisRun {
 		return nil
 	}
 	if err := b.stored.Configure(ctx, change); err != nil {

@@ -68,10 +68,7 @@ type entry struct {
 	}
 }
 
-var errBrokenListing = &sourceError{
-	error:       errors.New("the source's listing breaks off, or is not one of S3"),
-	isTransient: true,
-}
+var errBrokenListing = &sourceError{errors.New("the source's listing breaks off, or is not one of S3"), true}
 
 // listing reads the versions of the source page by page.
 type listing struct {
@@ -109,15 +106,7 @@ func (l *listing) next(ctx context.Context) (versions []*version, err error) {
 	if err := p.decodeEntries(); err != nil {
 		return nil, err
 	}
-	versions = l.takeEntries(arrange(slices.Clone(p.Entries), l.last.Key))
-	l.query, err = p.nextQuery(l.query)
-	return versions, err
-}
-
-// takeEntries returns the versions for the entries of one page. It leaves out what the source lists a second time, and
-// notes in l.restarted each key whose listing begins anew.
-func (l *listing) takeEntries(entries []entry) (versions []*version) {
-	for _, e := range entries {
+	for _, e := range arrange(slices.Clone(p.Entries), l.last.Key) {
 		isFirstOfPage := len(versions) == 0
 		if l.repeatsKey(e, isFirstOfPage) {
 			if !l.skipping { // the first entry of the repetition
@@ -127,63 +116,43 @@ func (l *listing) takeEntries(entries []entry) (versions []*version) {
 			continue
 		}
 		l.skipping = false
-		// A page may begin with the entry with which the page before has ended.
 		overlapsLastPage := e.Key == l.last.Key && e.VersionID == l.last.SourceID
 		if !overlapsLastPage {
 			versions = append(versions, l.takeEntry(e))
 		}
 	}
-	return versions
+	l.query, err = p.nextQuery(l.query)
+	return versions, err
 }
 
 // repeatsKey reports whether an entry belongs to a second listing of the last key. If the last version of a page is
 // deleted before the next page is read, MinIO lists that key again from its latest version.
 func (l *listing) repeatsKey(e entry, isFirstOfPage bool) bool {
-	switch {
-	case e.Key != l.last.Key:
-		return false
-	case !l.versioned: // each key has only one entry
-		return true
-	case l.skipping: // the second listing has begun already
-		return true
-	}
-	return isFirstOfPage && e.isSurelyLatest()
+	isRestart := isFirstOfPage && e.isSurelyLatest()
+	return e.Key == l.last.Key && (l.skipping || isRestart || !l.versioned) // without versions, a key has one entry
 }
 
 // isSurelyLatest reports whether the entry is its key's current version. The flag of a null version is not believed,
 // since SeaweedFS calls each null version the latest.
 func (e entry) isSurelyLatest() bool { return e.IsLatest && e.VersionID != "null" }
 
-// read makes one attempt at the next page. It fails with errBrokenListing for an answer that is not such a page.
+// read makes one attempt at the next page. It first adds MinIO's metadata=true, and asks without that if
+// it fails: a server may refuse the parameter, and MinIO answers with broken XML if user metadata has an odd name.
 func (l *listing) read(ctx context.Context) (*page, error) {
-	p, err := l.askForPage(ctx)
-	if err != nil {
-		return p, err
-	}
-	lacksEndMark := p.IsTruncated == nil
-	ignoresVersions := l.versioned && p.listsObjects()
-	if lacksEndMark || ignoresVersions {
-		return p, errBrokenListing
-	}
-	return p, nil
-}
-
-// askForPage first asks with MinIO's parameter metadata=true, and without it if that fails. Another server may refuse
-// the parameter, and MinIO answers with broken XML if user metadata has an odd name.
-func (l *listing) askForPage(ctx context.Context) (*page, error) {
 	withMetadata := maps.Clone(l.query)
 	withMetadata.Set("metadata", "true")
-	described := new(page)
-	if err := l.source.getOnce(ctx, "", withMetadata, described); err == nil {
-		return described, nil
+	p := new(page)
+	err := l.source.getOnce(ctx, "", withMetadata, p)
+	if err != nil {
+		p = new(page)
+		err = l.source.getOnce(ctx, "", l.query, p)
 	}
-	plain := new(page)
-	err := l.source.getOnce(ctx, "", l.query, plain)
-	return plain, err
+	isOtherKind := l.versioned && p.XMLName.Local == "ListBucketResult" // a server that ignores ?versions
+	if err == nil && (p.IsTruncated == nil || isOtherKind) {
+		err = errBrokenListing
+	}
+	return p, err
 }
-
-// listsObjects reports whether the page is one of objects, and not of versions.
-func (p *page) listsObjects() bool { return p.XMLName.Local == "ListBucketResult" }
 
 func (p *page) decode(key string) (string, error) {
 	if p.EncodingType != "url" {
@@ -198,30 +167,20 @@ func (p *page) decode(key string) (string, error) {
 
 // decodeEntries keeps only the versions and markers, and decodes their keys.
 func (p *page) decodeEntries() (err error) {
-	p.Entries = slices.DeleteFunc(p.Entries, entry.isOtherElement)
-	for i, e := range p.Entries {
-		if p.Entries[i].Key, err = p.decode(e.Key); err != nil {
-			return err
-		}
+	p.Entries = slices.DeleteFunc(p.Entries, func(e entry) bool {
+		return e.XMLName.Local != "Version" && e.XMLName.Local != "Contents" && !e.isMarker()
+	})
+	for i := 0; i < len(p.Entries) && err == nil; i++ {
+		p.Entries[i].Key, err = p.decode(p.Entries[i].Key)
 	}
-	return nil
-}
-
-// isOtherElement reports whether the entry is an element such as Prefix, and neither a version nor a marker.
-func (e entry) isOtherElement() bool {
-	switch e.XMLName.Local {
-	case "Version", "Contents", "DeleteMarker":
-		return false
-	}
-	return true
+	return err
 }
 
 // keyMarker returns the key at which the next page begins. Some servers encode the keys of a page but not its marker,
 // and decoding such a marker would skip keys.
 func (p *page) keyMarker() string {
 	decoded, err := p.decode(p.NextKeyMarker)
-	isPlain := err != nil || p.endsWithKey(p.NextKeyMarker) // it cannot be decoded, or is a decoded key already
-	if isPlain {
+	if err != nil || p.endsWithKey(p.NextKeyMarker) { // it cannot be decoded, or is a decoded key already
 		return p.NextKeyMarker
 	}
 	return decoded
@@ -231,8 +190,7 @@ func (p *page) endsWithKey(key string) bool {
 	return len(p.Entries) > 0 && key == slices.MaxFunc(p.Entries, compareKeys).Key
 }
 
-// nextQuery takes the query that has brought p, and returns the one for the page after p, or nil after the last. It
-// fails if p does not say where to go on, or if the same page would come again. p's entries must be decoded.
+// nextQuery returns the query for the page after p, or nil after the last. The entries must be decoded.
 func (p *page) nextQuery(query url.Values) (url.Values, error) {
 	if p.IsTruncated != nil && !*p.IsTruncated {
 		return nil, nil
@@ -250,15 +208,13 @@ func (p *page) nextQuery(query url.Values) (url.Values, error) {
 		}
 	}
 	lacksPosition := marker == "" && p.NextContinuationToken == ""
-	standsStill := next.Encode() == query.Encode()
-	if lacksPosition || standsStill {
+	if lacksPosition || next.Encode() == query.Encode() { // the same page would come again
 		return nil, errBrokenListing
 	}
 	return next, nil
 }
 
-// takeEntry turns the next entry into a version, with the id and the place among its key's versions that it gets in
-// weedd. It remembers that version as the last, since those of the next entry depend on it.
+// takeEntry returns the version of the next entry, and remembers it as the last, on which the next place depends.
 func (l *listing) takeEntry(e entry) *version {
 	v := e.asVersion()
 	if v.Key == l.last.Key { // a key's versions come newest first, so the one before has replaced this one
@@ -299,8 +255,7 @@ func (l *listing) placeOf(v *version) time.Time {
 	if place.Before(earliestPlace) {
 		place = earliestPlace
 	}
-	breaksOrder := v.Key == l.last.Key && !place.Before(l.lastPlace)
-	if breaksOrder {
+	if v.Key == l.last.Key && !place.Before(l.lastPlace) { // it would break the order
 		return l.lastPlace.Add(-time.Microsecond)
 	}
 	return place

@@ -22,7 +22,6 @@ type Retentions struct {
 	Until    time.Time `json:"until"` // the longest
 }
 
-// note adds the lock of one version to the sums.
 func (s *Locks) note(l metadata.Lock) {
 	if isHeld(l) {
 		s.LegalHolds++

@@ -47,24 +47,20 @@ func (m *merge) walk(ctx context.Context) error {
 	isSourceEmpty := m.furthest.Key == ""
 	if isSourceEmpty { // all of weedd's versions would go, but the source may only have lost its bucket
 		firstStored, err := m.stored.peek(ctx)
-		if err != nil {
+		if firstStored == nil { // both sides are empty, or the listing has failed
 			return err
-		}
-		if firstStored == nil { // both sides are empty
-			return nil
 		}
 		if whyNotBelieved := m.CheckDrained(); whyNotBelieved != nil {
 			m.spareAll(firstStored, whyNotBelieved)
 			return nil
 		}
 	}
-	if err := m.addRestToStrays(ctx); err != nil {
+	if _, err := m.advanceStored(ctx, nil); err != nil { // the rest of weedd's listing are strays
 		return err
 	}
 	return m.strays.finish(ctx)
 }
 
-// takeListed reads the source's listing page by page, and starts the work for each version.
 func (m *merge) takeListed(ctx context.Context) error {
 	for listed := m.Source.list(m.Versioned, ""); listed.hasMore(); {
 		began := time.Now()
@@ -86,8 +82,7 @@ func (m *merge) takeListed(ctx context.Context) error {
 	return nil
 }
 
-// spareAll notes that all of weedd's versions stay, because the source's empty listing is not believed. first serves as
-// the example.
+// spareAll notes that all of weedd's versions stay, because the source's empty listing is not believed.
 func (m *merge) spareAll(first *metadata.Object, whyNotBelieved error) {
 	m.note(SourceEmpty, first, whyNotBelieved.Error())
 	u := m.Bucket.Usage
@@ -108,8 +103,11 @@ func (m *merge) take(ctx context.Context, v *version) error {
 	if v.isMisplaced {
 		m.note(OtherLatest, &v.Object, "")
 	}
-	if err := m.checkRightsOnce(ctx, v); err != nil {
-		return err
+	if !m.hasCheckedRights && !v.DeleteMarker {
+		m.hasCheckedRights = true
+		if err := m.checkRights(ctx, v); err != nil {
+			return err
+		}
 	}
 	stored, err := m.claimStored(ctx, v)
 	if err != nil {
@@ -122,17 +120,8 @@ func (m *merge) take(ctx context.Context, v *version) error {
 	return nil
 }
 
-// checkRightsOnce tries the rights of the credentials on the first version that is no delete marker.
-func (m *merge) checkRightsOnce(ctx context.Context, v *version) error {
-	if m.hasCheckedRights || v.DeleteMarker {
-		return nil
-	}
-	m.hasCheckedRights = true
-	return m.checkRights(ctx, v)
-}
-
-// takeMarker starts the work for a listed delete marker, unless weedd has that marker. stored is the version that
-// weedd's listing has at the marker's place, or nil.
+// takeMarker starts the work for a listed delete marker. With suspended versioning, a marker destroys the null version.
+// That is a removal, so such a marker waits with the strays.
 func (m *merge) takeMarker(ctx context.Context, marker *version, stored *metadata.Object) (err error) {
 	if marker.Version == metadata.NullVersion {
 		m.nullMarkers++ // for the guard against mass removals, since each may have destroyed a version
@@ -142,26 +131,24 @@ func (m *merge) takeMarker(ctx context.Context, marker *version, stored *metadat
 			return err
 		}
 	}
-	// With suspended versioning, a marker destroys the null version. That is a removal, so it waits with the strays,
-	// the versions that only weedd has.
-	destroysVersion := stored != nil && !stored.DeleteMarker
-	if destroysVersion {
+	switch {
+	case stored != nil && !stored.DeleteMarker:
 		return m.strays.addReplaced(ctx, stored, marker)
-	}
-	isThere := stored != nil && m.Source.isSame(stored, &marker.Object)
-	if !isThere {
+	case stored == nil || !m.Source.isSame(stored, &marker.Object):
 		m.start(ctx, &marker.Object, func() error { return m.bring(ctx, marker, stored) })
 	}
 	return nil
 }
 
-// claimStored returns weedd's copy of a listed version, or nil, and moves weedd's listing on to that version. It keeps
-// the copy from counting as a stray: a version that only weedd has, and that the pass may remove.
+// claimStored moves weedd's listing on to v, and returns weedd's copy of v, or nil. That copy then is no stray.
 func (m *merge) claimStored(ctx context.Context, v *version) (*metadata.Object, error) {
-	// The source's order may differ from weedd's. SeaweedFS, for one, lists a/b before a-b.
-	isOutOfOrder := compareOrder(&v.Object, &m.furthest) <= 0
+	isOutOfOrder := compareOrder(&v.Object, &m.furthest) <= 0 // as SeaweedFS lists a/b before a-b
 	if isOutOfOrder {
-		return m.claimPassed(ctx, v)
+		stored, err := m.find(ctx, &v.Object)
+		if stored != nil {
+			m.strays.listedLate(stored)
+		}
+		return stored, err
 	}
 	m.furthest = v.Object
 	stored, err := m.advanceStored(ctx, &v.Object)
@@ -173,27 +160,13 @@ func (m *merge) claimStored(ctx context.Context, v *version) (*metadata.Object, 
 	return stored, err
 }
 
-// claimPassed is claimStored for a version whose place weedd's listing has passed already. So weedd's copy must be
-// looked up, and taken back from the strays.
-func (m *merge) claimPassed(ctx context.Context, v *version) (*metadata.Object, error) {
-	stored, err := m.find(ctx, &v.Object)
-	if stored != nil {
-		m.strays.listedLate(stored)
-	}
-	return stored, err
-}
-
 // mayHaveMoved reports whether weedd may have v although its listing had nothing at v's place. Only a null version can
 // be elsewhere, since its id does not fix its place. stored is what the listing had at that place, or nil.
 func (m *merge) mayHaveMoved(v *version, stored *metadata.Object) bool {
-	if stored != nil {
-		return false
-	}
 	hasStoredAny := m.stored.last != nil
-	return v.Version == metadata.NullVersion && hasStoredAny
+	return stored == nil && v.Version == metadata.NullVersion && hasStoredAny
 }
 
-// startBringing has a worker bring a version. If weedd's copy may be at another place, the worker first looks it up.
 func (m *merge) startBringing(ctx context.Context, v *version, stored *metadata.Object) {
 	mayHaveMoved := m.mayHaveMoved(v, stored)
 	m.start(ctx, &v.Object, func() (err error) {
@@ -213,49 +186,29 @@ func checkStorable(v *version) error {
 	return metadata.CheckKey(v.Key)
 }
 
-// advanceStored goes through weedd's listing up to the place of a listed version. It returns weedd's version at that
-// place, or nil. The versions that it passes on the way become strays.
-func (m *merge) advanceStored(ctx context.Context, listed *metadata.Object) (*metadata.Object, error) {
+// advanceStored goes through weedd's listing up to the place of o, or for nil to its end. It returns the version at
+// that place, if there is one. It adds those before it to the strays.
+func (m *merge) advanceStored(ctx context.Context, o *metadata.Object) (*metadata.Object, error) {
 	for {
 		next, err := m.stored.peek(ctx)
 		if next == nil {
 			return nil, err
 		}
-		order := compareOrder(next, listed)
-		if order > 0 {
+		if o != nil && compareOrder(next, o) > 0 {
 			return nil, nil
 		}
 		m.stored.skip()
-		if order == 0 {
+		if o != nil && compareOrder(next, o) == 0 {
 			return next, nil
 		}
-		if err := m.addToStrays(ctx, next); err != nil {
+		isReplacedByListed := next.Version == metadata.NullVersion && next.Key == m.nullOfKey
+		if isReplacedByListed {
+			continue
+		}
+		if err := m.strays.add(ctx, next); err != nil {
 			return nil, err
 		}
 	}
-}
-
-// addRestToStrays goes through the rest of weedd's listing, after the source's listing has ended.
-func (m *merge) addRestToStrays(ctx context.Context) error {
-	for {
-		next, err := m.stored.peek(ctx)
-		if next == nil {
-			return err
-		}
-		m.stored.skip()
-		if err := m.addToStrays(ctx, next); err != nil {
-			return err
-		}
-	}
-}
-
-// addToStrays makes one of weedd's versions a stray, unless a null version that the source has listed replaces it.
-func (m *merge) addToStrays(ctx context.Context, stored *metadata.Object) error {
-	isReplacedByListed := stored.Version == metadata.NullVersion && stored.Key == m.nullOfKey
-	if isReplacedByListed {
-		return nil
-	}
-	return m.strays.add(ctx, stored)
 }
 
 // find returns weedd's version with the key and the id of o, or nil.
@@ -272,9 +225,8 @@ func (r *run) find(ctx context.Context, o *metadata.Object) (*metadata.Object, e
 	return new(r.asInRealPass(answer.Objects[0])), nil
 }
 
-// asInRealPass returns a stored version as a pass that copies would see it. The two differ if the source has turned on
-// versioning since the last copy. A pass that copies then turns it on in weedd too, which makes each object a null
-// version. A pass that only counts changes nothing, so its objects get their null ids here.
+// asInRealPass gives a stored object the id and place of a null version if the source has versioning and the object
+// has no id. Turning on versioning in weedd does the same, but a pass that only counts leaves weedd's bucket as it is.
 func (r *run) asInRealPass(o metadata.Object) metadata.Object {
 	if r.Versioned && o.Version == "" {
 		o.Version, o.Place = idAt(o.Modified, string(metadata.NullVersion))
@@ -294,8 +246,20 @@ type storedListing struct {
 // peek returns the next version, and stays before it. It returns nil at the end of the listing, and with an error.
 func (l *storedListing) peek(ctx context.Context) (*metadata.Object, error) {
 	for len(l.page) == 0 && l.more {
-		if err := l.readPage(ctx); err != nil {
+		began := time.Now()
+		err := Repeat(ctx, func() (err error) {
+			l.page, l.more, err = l.Bucket.List(ctx, l.last)
+			return err
+		})
+		l.timing.listing += time.Since(began)
+		if err != nil {
 			return nil, err
+		}
+		if len(l.page) > 0 {
+			l.last = new(l.page[len(l.page)-1]) // a copy, which the loop below leaves as it is stored
+		}
+		for i, o := range l.page {
+			l.page[i] = l.asInRealPass(o)
 		}
 	}
 	if len(l.page) == 0 {
@@ -306,23 +270,3 @@ func (l *storedListing) peek(ctx context.Context) (*metadata.Object, error) {
 
 // skip passes the version that peek has returned.
 func (l *storedListing) skip() { l.page = l.page[1:] }
-
-// readPage reads the next page into l.page.
-func (l *storedListing) readPage(ctx context.Context) error {
-	began := time.Now()
-	err := Repeat(ctx, func() (err error) {
-		l.page, l.more, err = l.Bucket.List(ctx, l.last)
-		return err
-	})
-	l.timing.listing += time.Since(began)
-	if err != nil {
-		return err
-	}
-	if len(l.page) > 0 {
-		l.last = new(l.page[len(l.page)-1]) // a copy, which the loop below leaves as it is stored
-	}
-	for i, o := range l.page {
-		l.page[i] = l.asInRealPass(o)
-	}
-	return nil
-}

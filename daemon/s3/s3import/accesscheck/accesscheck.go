@@ -91,7 +91,6 @@ func whatWasSent(sent, accessKeys int) string {
 	return fmt.Sprintf("%s at both stores, without a key and with %s", reads, volume.Count(accessKeys, "access key"))
 }
 
-// noteNewAccess adds to the check the reads that only weedd admits, unless a known cause explains that.
 func noteNewAccess(check *s3import.Check, differences []Difference) {
 	for _, d := range differences {
 		if d.IsNew && d.Cause == "" {
@@ -102,8 +101,6 @@ func noteNewAccess(check *s3import.Check, differences []Difference) {
 	}
 }
 
-// noteLosses adds the lost rights to the check: those that the policies show, and those that the reads have found. If
-// they are its only differences, the check allows the finish.
 func (c Comparison) noteLosses(check *s3import.Check, differences []Difference) {
 	losses := slices.Clone(c.Losses)
 	for _, d := range differences {
@@ -124,24 +121,20 @@ func (c Comparison) noteLosses(check *s3import.Check, differences []Difference) 
 	}
 }
 
-// sendAll sends the reads of all callers, several callers at a time. The first error stops them all.
 func (c Comparison) sendAll(ctx context.Context, callers []*caller) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for _, who := range callers {
-		group.Go(func() error { return c.visit(ctx, who, who.bucketsAmong(c.Buckets, len(callers))) })
+		group.Go(func() error {
+			for _, name := range who.bucketsAmong(c.Buckets, len(callers)) {
+				if err := c.compare(ctx, who, name); err != nil {
+					return fmt.Errorf("bucket %s: %w", name, err)
+				}
+			}
+			return c.compareBucketLists(ctx, who)
+		})
 	}
 	return group.Wait()
-}
-
-// visit compares what one caller may read in each of some buckets, and whether it gets the list of buckets.
-func (c Comparison) visit(ctx context.Context, who *caller, buckets []string) error {
-	for _, name := range buckets {
-		if err := c.compare(ctx, who, name); err != nil {
-			return fmt.Errorf("bucket %s: %w", name, err)
-		}
-	}
-	return c.compareBucketLists(ctx, who)
 }
 
 // compare sends the reads of one caller in one bucket to both stores, and notes in who where the answers differ.
@@ -180,66 +173,49 @@ func (c Comparison) compare(ctx context.Context, who *caller, name string) error
 type answers struct{ there, here int }
 
 func (a answers) isNewAccess() bool { return isDenied(a.there) && a.here == http.StatusOK }
+func (a answers) isLoss() bool      { return a.there == http.StatusOK && isDenied(a.here) }
 
-// isLoss reports whether weedd denies a read that succeeds at the source. That is the grave case of isLessAccess.
-func (a answers) isLoss() bool { return a.there == http.StatusOK && isDenied(a.here) }
-
-// isLessAccess reports whether the caller learns less from weedd than from the source.
 func (a answers) isLessAccess() bool {
 	failsOnlyHere := a.there == http.StatusOK && a.here != http.StatusOK
 	hidesThatItIsMissing := a.there == http.StatusNotFound && isDenied(a.here)
 	return failsOnlyHere || hidesThatItIsMissing
 }
 
-// compareBucketLists notes a loss if a key gets the list of buckets only at the source. That can happen because MinIO
-// gives the list in spite of a denial.
+// compareBucketLists notes if a key gets the list of buckets only at the source. MinIO gives it in spite of a denial.
 func (c Comparison) compareBucketLists(ctx context.Context, who *caller) error {
 	if who.isAnonymous() || len(c.Buckets) == 0 {
 		return nil
 	}
-	const noBucket = ""
-	listBuckets := s3client.Request{Method: http.MethodGet}
-	here, err := sendOne(ctx, c.Gateway, who.AccessKey, noBucket, listBuckets)
-	if err != nil {
+	list := []s3client.Request{{Method: http.MethodGet}}
+	here, err := send(ctx, c.Gateway, who.AccessKey, "", list)
+	if err != nil || !isDenied(here[0]) {
 		return err
 	}
-	if !isDenied(here) {
-		return nil
-	}
-	there, err := sendOne(ctx, c.Source, who.AccessKey, noBucket, listBuckets)
-	if err != nil {
-		return err
-	}
-	if there == http.StatusOK {
+	there, err := send(ctx, c.Source, who.AccessKey, "", list)
+	if err == nil && there[0] == http.StatusOK {
 		who.note(Difference{AccessKey: who.ID, IsLoss: true, Example: "the list of buckets"})
 	}
-	return nil
+	return err
 }
 
 func isDenied(status int) bool {
 	return status == http.StatusForbidden || status == http.StatusUnauthorized
 }
 
-// causeOfNewAccess says why only weedd admits a read, if a documented difference or a change by the operator explains
-// that. Otherwise it returns "".
+// causeOfNewAccess returns the documented difference or the operator's change by which only weedd admits a read, or "".
 func (c Comparison) causeOfNewAccess(
 	ctx context.Context, who *caller, bucket *metadata.Bucket, read s3client.Request,
 ) (string, error) {
 	if !who.isAnonymous() {
-		noKey := metadata.AccessKey{}
-		statusWithoutKey, err := sendOne(ctx, c.Gateway, noKey, bucket.Name, read)
-		if err != nil {
-			return "", err
-		}
-		if statusWithoutKey == http.StatusOK {
-			return "weedd allows a key whatever it allows everybody", nil
+		public, err := send(ctx, c.Gateway, metadata.AccessKey{}, bucket.Name, []s3client.Request{read})
+		if err != nil || public[0] == http.StatusOK {
+			return "weedd allows a key whatever it allows everybody", err
 		}
 	}
-	if who.isChangedFor(bucket.Name) {
+	switch {
+	case who.isChangedFor(bucket.Name):
 		return "the key is enabled only in weedd, or has other rights there", nil
-	}
-	bucketTestsConnection := who.isAnonymous() && miniopolicy.DependsOnConnection(bucket.Policy)
-	if bucketTestsConnection || who.dependsOnConnection() {
+	case who.isAnonymous() && miniopolicy.DependsOnConnection(bucket.Policy), who.dependsOnConnection():
 		return "a policy tests the address or TLS, and this host reaches the two stores in different ways", nil
 	}
 	return "", nil
@@ -255,17 +231,6 @@ func (who *caller) note(d Difference) {
 		who.differences = append(who.differences, d)
 	}
 	who.differences[i].Count++
-}
-
-// sendOne is send for a single read.
-func sendOne(
-	ctx context.Context, server s3client.Options, key metadata.AccessKey, bucket string, read s3client.Request,
-) (status int, _ error) {
-	statuses, err := send(ctx, server, key, bucket, []s3client.Request{read})
-	if err != nil {
-		return 0, err
-	}
-	return statuses[0], nil
 }
 
 // send sends reads to a store, and returns the HTTP status of each. A refusal is such a status, and no error, unless a

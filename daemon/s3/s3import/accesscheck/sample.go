@@ -68,7 +68,6 @@ func (c Comparison) callers(ctx context.Context) ([]*caller, error) {
 	return callers, nil
 }
 
-// resourcesOfKey returns the resources that the policies of a key name. It skips a policy that cannot be parsed.
 func resourcesOfKey(policies []metadata.KeyPolicy) (resources []string) {
 	for _, p := range policies {
 		documents := []policy.Document{{Name: p.Name, Text: p.Text}}
@@ -86,8 +85,7 @@ func resourcesOf(statements []policy.Statement) (resources []string) {
 	return resources
 }
 
-// isChangedFor reports whether the operator has changed the caller's key since the import, in a way that may give it
-// more in a bucket.
+// isChangedFor reports whether the operator has given the key more in a bucket than the import did.
 func (who *caller) isChangedFor(bucket string) bool {
 	key := who.stored.Key
 	if key == nil {
@@ -95,14 +93,11 @@ func (who *caller) isChangedFor(bucket string) bool {
 	}
 	// No import gives a right to one bucket or to all, so such a right is from the operator.
 	hasRight := key.AllBuckets != rights.None || who.stored.Rights[bucket] != rights.None
-	wasEnabledOrDisabled := key.Disabled != who.planned.Key.Disabled
-	if hasRight || wasEnabledOrDisabled {
+	if hasRight || key.Disabled != who.planned.Key.Disabled {
 		return true
 	}
-	if minioiam.IsUnedited(who.stored) { // if its policies differ all the same, the operator is not the cause
-		return false
-	}
-	return !slices.Equal(who.stored.Policies, who.planned.Policies)
+	hasOtherPolicies := !slices.Equal(who.stored.Policies, who.planned.Policies)
+	return hasOtherPolicies && !minioiam.IsUnedited(who.stored)
 }
 
 func (who *caller) dependsOnConnection() bool {
@@ -129,8 +124,9 @@ func (who *caller) bucketsAmong(all []string, callerCount int) []string {
 	return append(named, others...)[:min(bucketsPerCaller, len(all))]
 }
 
-// sample returns weedd's bucket, and the reads that a caller tries there. These cover the top of the bucket, and the
-// prefixes that the caller's policies or the bucket's policy name.
+// sample returns the reads of one visit. For the top of the bucket, and for each prefix that a policy names, it has a
+// listing, a missing object, and the first object with and without a leading slash. A listing comes first, since only
+// its refusal can name the region.
 func (c Comparison) sample(
 	ctx context.Context, who *caller, name string,
 ) (_ *metadata.Bucket, reads []s3client.Request, _ error) {
@@ -144,47 +140,31 @@ func (c Comparison) sample(
 		resources = slices.Concat(resources, resourcesOf(parsed.Statements))
 	}
 	for _, prefix := range prefixesIn(name, resources) {
-		ofPrefix, err := c.readsBelow(ctx, ref, prefix)
+		listed, err := c.ask(ctx, metadata.Query{Bucket: ref, ListObjects: &metadata.Page{Prefix: prefix, Limit: 1}})
 		if err != nil {
 			return nil, nil, err
 		}
-		reads = append(reads, ofPrefix...)
+		listing := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}, "max-keys": {"1"}}
+		reads = append(reads, s3client.Request{Method: http.MethodGet, Query: listing}, head(prefix+missingName))
+		for _, o := range listed.Objects {
+			reads = append(reads, head(o.Key), head("/"+o.Key))
+		}
 	}
 	return answer.Bucket, reads, nil
 }
 
-// readsBelow returns the reads for one prefix: a listing, a missing object, and the first object with and without a
-// leading slash. The listing comes first, since only its refusal can name the region.
-func (c Comparison) readsBelow(
-	ctx context.Context, bucket metadata.BucketRef, prefix string,
-) ([]s3client.Request, error) {
-	first, err := c.ask(ctx, metadata.Query{Bucket: bucket, ListObjects: &metadata.Page{Prefix: prefix, Limit: 1}})
-	if err != nil {
-		return nil, err
-	}
-	listing := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}, "max-keys": {"1"}}
-	reads := []s3client.Request{{Method: http.MethodGet, Query: listing}, head(prefix + missingName)}
-	for _, o := range first.Objects {
-		reads = append(reads, head(o.Key), head("/"+o.Key))
-	}
-	return reads, nil
-}
-
 func head(key string) s3client.Request { return s3client.Request{Method: http.MethodHead, Key: key} }
 
-// prefixesIn returns at most maxPrefixes prefixes of keys to try in a bucket. The first is "". The others are from the
-// resources that match the bucket, each up to its first wildcard.
+// prefixesIn returns "", and the key of each resource in the bucket up to its first wildcard, at most maxPrefixes.
 func prefixesIn(bucket string, resources []string) []string {
 	prefixes := []string{""}
 	for _, resource := range resources {
 		bucketPattern, prefix, _ := strings.Cut(resource, "/")
-		if matches, _ := path.Match(bucketPattern, bucket); !matches {
-			continue
-		}
 		if i := strings.IndexAny(prefix, "*?"); i >= 0 {
 			prefix = prefix[:i]
 		}
-		if !slices.Contains(prefixes, prefix) && len(prefixes) < maxPrefixes {
+		matches, _ := path.Match(bucketPattern, bucket)
+		if matches && !slices.Contains(prefixes, prefix) && len(prefixes) < maxPrefixes {
 			prefixes = append(prefixes, prefix)
 		}
 	}

@@ -1,6 +1,7 @@
 package minioiam
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -144,7 +145,7 @@ func (r *run) apply(ctx context.Context, e *Export) error {
 	r.result.Keys, r.result.Losses = append([]Key{}, e.refused...), e.losses
 	r.result.Notes = append(sortedOnce(e.notes), r.result.Notes...)
 	r.result.Warnings = append(r.result.Warnings, sortedOnce(e.warnings)...)
-	if !e.hasOldForm() { // an import that 0.5.0 has begun goes on without named policies and groups
+	if e.shared != nil { // an import that 0.5.0 has begun goes on without named policies and groups
 		if err := r.applyShared(ctx, e.shared); err != nil {
 			return err
 		}
@@ -152,7 +153,6 @@ func (r *run) apply(ctx context.Context, e *Export) error {
 	return r.applyAll(ctx, e.keys)
 }
 
-// sortedOnce returns a sorted copy of a list, without repeats. An empty one is nil.
 func sortedOnce(list []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(list)))
 }
@@ -179,23 +179,17 @@ func (r *run) readKeys(ctx context.Context) error {
 	return err
 }
 
-// readBuckets finds out where the store's buckets have come from, and warns of those that are not from r.Source. It
-// sets r.hasFinished and r.isOnlySource.
 func (r *run) readBuckets(ctx context.Context) error {
 	firstBucket := map[string]string{} // by source
-	page := metadata.Page{Limit: metadata.MaxPage}
-	for more := true; more; {
+	for page, more := (metadata.Page{Limit: metadata.MaxPage}), true; more; {
 		answer, err := r.store.Ask(ctx, metadata.Query{Caller: admin, ListBuckets: &page})
 		if err != nil {
 			return err
 		}
 		for _, b := range answer.Buckets {
 			page.After = b.Name
-			source := b.Import.Source
-			if firstBucket[source] == "" {
-				firstBucket[source] = b.Name
-			}
-			if source == r.Source && !b.Import.IsOpen() {
+			firstBucket[b.Import.Source] = cmp.Or(firstBucket[b.Import.Source], b.Name)
+			if b.Import.Source == r.Source && !b.Import.IsOpen() {
 				r.hasFinished = true
 			}
 		}
@@ -227,7 +221,6 @@ func (r *run) warn(format string, args ...any) {
 	r.result.Warnings = append(r.result.Warnings, sentence)
 }
 
-// remember notes that the store has this key now, with these access keys in place of its earlier ones.
 func (r *run) remember(key metadata.Key) {
 	for _, a := range r.present[key.Name].AllAccessKeys() {
 		delete(r.holders, a.ID)
@@ -266,12 +259,16 @@ func (r *run) read(ctx context.Context, name string) (storedKey, error) {
 	return storedKey{*answer.Key, answer.Policies}, nil
 }
 
-// put stores a key, and notes that as a change. A dry run only notes it. The key gets the tags of its origin: the
-// source, a digest that shows later edits, and the state in which the import leaves it, such as enabled. replaced is
-// the stored key that it replaces, or nil.
+// put stores a key with the tags of its origin, and notes that as a change. A dry run only notes it. replaced is the
+// stored key that it replaces, or nil.
 func (r *run) put(ctx context.Context, command metadata.PutKey, state string, replaced *metadata.Key) error {
 	command.Replace, command.Was = replaced != nil, replaced
-	command.Key.Further = withCreationTimes(command.Key.Further)
+	command.Key.Further = slices.Clone(command.Key.Further)
+	for i, a := range command.Key.Further {
+		if a.Created.IsZero() {
+			command.Key.Further[i].Created = time.Now().UTC()
+		}
+	}
 	command.Key.Tags = storedKey{command.Key, command.Policies}.originTags(r.Source, state)
 	if !r.DryRun {
 		_, err := r.store.Do(ctx, metadata.Command{Caller: admin, PutKey: &command})
@@ -287,19 +284,7 @@ func (r *run) put(ctx context.Context, command metadata.PutKey, state string, re
 	return nil
 }
 
-// withCreationTimes returns a copy of the access keys, in which those without a time of creation have the present one.
-func withCreationTimes(accessKeys []metadata.AccessKey) []metadata.AccessKey {
-	dated := slices.Clone(accessKeys)
-	for i := range dated {
-		if dated[i].Created.IsZero() {
-			dated[i].Created = time.Now().UTC()
-		}
-	}
-	return dated
-}
-
-// hasArrived reports whether the store has refused to put a key only because the command was sent twice, so that it has
-// the key as wanted.
+// hasArrived reports whether the store has refused to put a key only because the command was sent twice.
 func (r *run) hasArrived(ctx context.Context, key metadata.Key, refusal error) bool {
 	if s3error.CodeOf(refusal) != s3error.PreconditionFailed {
 		return false
@@ -308,7 +293,6 @@ func (r *run) hasArrived(ctx context.Context, key metadata.Key, refusal error) b
 	return err == nil && stored.HasSettingsOf(&key)
 }
 
-// applyKey adds a planned key, or compares it with the key of that name in the store. It returns the key's report.
 func (r *run) applyKey(ctx context.Context, planned plannedKey) (Key, error) {
 	name := planned.Key.Name
 	if other, accessKey := r.keyInTheWay(planned.Key); other != "" {
@@ -340,27 +324,21 @@ func (r *run) keyInTheWay(key metadata.Key) (name, accessKey string) {
 	return "", ""
 }
 
-// withReviewIfNeeded returns the planned key disabled until the operator has reviewed it, if the store's state calls
-// for that. A new key needs a review if it is late or stale. It is late if r.ReviewsLate is set and it comes after a
-// bucket's finish. It is stale if one of its policies or groups differs from the source's. A stored key keeps the
-// review that an earlier run has given it for these reasons.
+// withReviewIfNeeded disables a planned key until the operator has reviewed it, if it is new and comes after a finish,
+// or with a stale policy or group. A stored key keeps the review that an earlier run has given it for these reasons.
 func (r *run) withReviewIfNeeded(planned plannedKey) plannedKey {
 	const (
 		whyLate  = "weedd lacked it after a finish, so it may have been removed here on purpose"
 		whyStale = "It came while one of its policies or groups differed from the source's"
 	)
-	var isLate, isStale bool
-	if stored, exists := r.present[planned.Key.Name]; exists {
-		state := tagOf(stored, stateTag)
-		isLate, isStale = state == lateReview, state == staleReview
-	} else {
-		isLate = r.ReviewsLate && r.hasFinished
-		isStale = r.shared.hasStale(planned.Key.Attached, planned.Key.Groups)
-	}
-	switch {
-	case isLate:
+	stored, exists := r.present[planned.Key.Name]
+	state := tagOf(stored, stateTag)
+	comesLate := !exists && r.ReviewsLate && r.hasFinished
+	if state == lateReview || comesLate {
 		return planned.inReview(lateReview, whyLate)
-	case isStale:
+	}
+	comesWithStale := !exists && r.shared.hasStale(planned.Key.Attached, planned.Key.Groups)
+	if state == staleReview || comesWithStale {
 		return planned.inReview(staleReview, whyStale)
 	}
 	return planned
@@ -387,9 +365,8 @@ func (p plannedKey) reportAs(outcome string) Key {
 	return Key{p.Key.Name, outcome, p.notes}
 }
 
-// applyToExisting compares a planned key with the stored key of that name, and returns the key's report. It updates an
-// outdated key only if this run follows the source, the key has come from there, and nobody has edited it. Any other
-// key that differs stays as it is.
+// applyToExisting is applyKey for a name that the store has. It updates an outdated key only if this run follows the
+// source, the key has come from there, and nobody has edited it.
 func (r *run) applyToExisting(ctx context.Context, planned plannedKey) (Key, error) {
 	stored, err := r.read(ctx, planned.Key.Name)
 	if err != nil {
@@ -400,28 +377,21 @@ func (r *run) applyToExisting(ctx context.Context, planned plannedKey) (Key, err
 		return Key{}, err
 	}
 	isOutdated := difference != "" || tagOf(stored.Key, stateTag) != planned.state
-	switch {
-	case isOutdated && r.mayChange(stored):
+	if r.mayChange(stored) && isOutdated {
 		return planned.reportAs(Updated), r.put(ctx, planned.PutKey, planned.state, &stored.Key)
-	case difference != "":
+	}
+	if difference != "" {
 		return r.reportDifference(ctx, stored.Name, difference)
 	}
-	lacksOrigin := len(stored.Tags) == 0 // the key is as planned, but 0.5.0 set no tags that name its source
-	if r.Follow && lacksOrigin {
+	if r.Follow && len(stored.Tags) == 0 { // the key is as planned, but 0.5.0 set no tags that name its source
 		err = r.addOrigin(ctx, stored, planned.state)
 	}
-	return r.reportEqual(stored, planned), err
-}
-
-// reportEqual returns the report of a stored key that is as planned. If the operator has enabled the key after its
-// review, the report has only its doubts: the notes that still matter then. They become warnings too.
-func (r *run) reportEqual(stored storedKey, planned plannedKey) Key {
 	hasPassedReview := planned.forReview() && !stored.Disabled
-	if !hasPassedReview {
-		return planned.reportAs(Unchanged)
+	if hasPassedReview {
+		r.warnOfDoubts(stored.Name, planned.doubts)
+		return Key{stored.Name, Unchanged, planned.doubts}, err
 	}
-	r.warnOfDoubts(stored.Name, planned.doubts)
-	return Key{stored.Name, Unchanged, planned.doubts}
+	return planned.reportAs(Unchanged), err
 }
 
 // addOrigin stores a key again, so that put gives it the tags of its origin, which 0.5.0 did not set. Only a key with
@@ -453,8 +423,7 @@ func (r *run) reportDifference(ctx context.Context, name, difference string) (Ke
 func (r *run) difference(ctx context.Context, stored storedKey, planned plannedKey) (string, error) {
 	want := planned.Key
 	// The operator may enable a key that an import has left disabled for review, so that is no difference.
-	wasImportedEnabled := tagOf(stored.Key, stateTag) == enabled
-	if planned.forReview() && !wasImportedEnabled {
+	if planned.forReview() && tagOf(stored.Key, stateTag) != enabled {
 		want.Disabled = stored.Disabled
 	}
 	stored.Tags = otherTags(stored.Key) // a plan has no tags of origin
