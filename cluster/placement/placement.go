@@ -161,10 +161,8 @@ func (s Settings) putsIntoShards(spec volume.Spec) bool {
 	return len(s.Collections) == 0 || slices.Contains(s.Collections, spec.Collection)
 }
 
-// writableTarget returns how many writable volumes of spec to keep.
 func (s Settings) writableTarget(spec volume.Spec) int {
-	copies := min(spec.Placement.Copies(), len(s.Grow)) // the last number also holds for more copies
-	return s.Grow[copies-1]
+	return s.Grow[min(spec.Placement.Copies(), len(s.Grow))-1] // the last number also holds for more copies
 }
 
 // GrowRequest asks for new volumes. DataCenter, Rack and Node, when not "", say
@@ -194,9 +192,7 @@ type GrowRequest struct {
 
 // lacksCopies reports whether e has fewer copies in sync than TwoCopies and ThreeCopies ask for.
 func (r GrowRequest) lacksCopies(e *volume.Entry) bool {
-	lacksSecond := r.TwoCopies && e.LacksSecondCopy()
-	lacksThird := r.ThreeCopies && e.LacksThirdCopy()
-	return lacksSecond || lacksThird
+	return r.TwoCopies && e.LacksSecondCopy() || r.ThreeCopies && e.LacksThirdCopy()
 }
 
 // minCopies returns how many copies in sync a volume needs to satisfy r.
@@ -271,12 +267,7 @@ func trueFirst(a, b bool) int { return falseFirst(b, a) }
 
 // isTrueOfAll reports whether every element of list meets the condition. That is so for an empty list.
 func isTrueOfAll[T any](list []T, meets func(T) bool) bool {
-	for _, element := range list {
-		if !meets(element) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(list, func(element T) bool { return !meets(element) })
 }
 
 // divideUp divides, and rounds up.

@@ -40,8 +40,7 @@ func (s *candidate) hasWorkingDir(d volume.DiskReport) bool {
 
 // isAtWorstFull reports whether the directory d is there, and takes new data unless it is full.
 func isAtWorstFull(d volume.DiskReport) bool {
-	isFailing := d.Fenced != "" && !d.Full
-	return !d.Missing && !isFailing
+	return !d.Missing && (d.Fenced == "" || d.Full)
 }
 
 // uploadRoom is what the disks take of the uploads of one spec, while these stay in copies.
@@ -66,8 +65,6 @@ func (p *planner) uploadRoomFor(spec volume.Spec) uploadRoom {
 	return room
 }
 
-// measureUploadRoom computes the result of uploadRoomFor from the working directories of the nodes that are ready. If
-// there is none of the disk type of spec, the room counts as endless in volumes, so that the store is not tight.
 func (p *planner) measureUploadRoom(spec volume.Spec) uploadRoom {
 	var nodeRooms []int64
 	var bytesOfOneVolumePerDisk int64
@@ -114,17 +111,13 @@ func nthLargest(ascending []int64, n int) int64 { return ascending[max(len(ascen
 // roomForNewVolume returns the room for uploads in the best directory of s. It returns math.MaxInt64 if a full volume
 // fits there and the disk is not nearly full, so that all nodes with plenty of room count as equal.
 func (s *candidate) roomForNewVolume(disk volume.DiskType) (room int64) {
-	if !s.acceptsCopies() {
-		return 0
-	}
 	for _, d := range s.Disks {
-		if d.Disk != disk || !s.dirTakesCopies(d) {
-			continue
-		}
-		fullVolumeBytes := int64(d.KeptB) // a disk keeps the room of one for compactions
-		room = max(room, roomAboveMinimum(d)-fullVolumeBytes-s.incoming)
-		if room >= fullVolumeBytes && !usedAbove(d, highWatermark) {
-			return math.MaxInt64
+		if d.Disk == disk && s.acceptsCopies() && s.dirTakesCopies(d) {
+			kept := int64(d.KeptB) // as much as a full volume has
+			room = max(room, roomAboveMinimum(d)-kept-s.incoming)
+			if room >= kept && !usedAbove(d, highWatermark) {
+				return math.MaxInt64
+			}
 		}
 	}
 	return room
@@ -143,11 +136,10 @@ func evenShare(rooms []int64, pieces int) int64 {
 		sum += r
 	}
 	for _, largest := range slices.Backward(rooms) {
-		if share := sum / int64(pieces); largest <= share {
+		if largest <= sum/int64(pieces) {
 			break
 		}
-		sum -= largest // it takes one piece, and the rest of it is of no use
-		pieces--
+		sum, pieces = sum-largest, pieces-1 // it takes one piece, and the rest of it is of no use
 	}
 	return sum / int64(pieces)
 }
@@ -155,10 +147,8 @@ func evenShare(rooms []int64, pieces int) int64 {
 // isBoundForShards reports whether vol is kept in copies only until it is full, or until its turn has come.
 func (vol *Volume) isBoundForShards(code CodeSettings) bool {
 	e := vol.Entry
-	isAutomatic := !vol.hasOperatorsMark() && code.appliesTo(e.Spec.Collection)
-	isWanted := e.Form == volume.FormShards || isAutomatic
-	isPossible := e.Coding == nil && savesByShards(e.Spec) && e.State.Changeable()
-	return isWanted && isPossible
+	isWanted := e.Form == volume.FormShards || e.Form == "" && code.appliesTo(e.Spec.Collection)
+	return e.Coding == nil && isWanted && savesByShards(e.Spec) && e.State.Changeable()
 }
 
 // savesByShards reports whether volumes of spec are worth putting into shards. Those that expire are not, and a single
@@ -192,22 +182,26 @@ type shardRoom struct {
 // shardRoomOn returns the room for shards of vol in the best directory of s, and false if s has no directory for them.
 // Unless s is compacting, the shards may borrow from the room that the directory keeps for compactions.
 func (p *planner) shardRoomOn(s *candidate, vol *Volume, code CodeSettings) (best shardRoom, ok bool) {
-	var ownCopy *volume.CopyReport // nil unless s has a copy of vol in sync
-	if volume.HasNode(vol.Entry.InSync, s.ID) {
-		ownCopy = vol.reportFrom(s.ID)
+	if p.sheddable == nil {
+		p.sheddable = sheddable(p.view, code)
 	}
-	mayBorrow := !slices.Contains(code.Compacting, s.ID)
+	var own *volume.CopyReport // beside which a holder puts its shards
+	if volume.HasNode(vol.Entry.InSync, s.ID) {
+		own = vol.reportFrom(s.ID)
+	}
 	for _, d := range s.Disks {
-		if !p.isDirForShards(s, d, vol.Entry, ownCopy) {
+		isPlace := d.Disk == p.diskTypeOf(s, vol.Entry) && d.Used < d.Max
+		if own != nil {
+			isPlace = own.Dir == d.Dir || own.Dir == ""
+		}
+		if !isPlace || !s.hasWorkingDir(d) {
 			continue
 		}
-		sheddableBytes := p.sheddableAt(Location{Node: s.ID, Dir: d.Dir}, code)
-		spareBytes := roomAboveMinimum(d) - int64(d.KeptB) - s.incoming
-		room := shardRoom{now: spareBytes, later: spareBytes + sheddableBytes}
-		if mayBorrow {
-			l := loan{
-				whole: sheddableBytes, byHolder: ownCopy != nil, debt: p.debtOfHolders(vol), isLastResort: !code.AwaitsRoom,
-			}
+		whole := p.sheddable[Location{Node: s.ID, Dir: d.Dir}]
+		room := shardRoom{now: roomAboveMinimum(d) - int64(d.KeptB) - s.incoming}
+		room.later = room.now + whole
+		if !slices.Contains(code.Compacting, s.ID) {
+			l := loan{whole: whole, byHolder: own != nil, debt: p.debtOfHolders(vol), isLastResort: !code.AwaitsRoom}
 			room.now = max(room.now, s.roomWithLoan(d, l))
 		}
 		if !ok || room.now > best.now {
@@ -215,27 +209,6 @@ func (p *planner) shardRoomOn(s *candidate, vol *Volume, code CodeSettings) (bes
 		}
 	}
 	return best, ok
-}
-
-// isDirForShards reports whether s may put shards of e into its directory d. A node with a copy of e, on which own is
-// the report, puts them beside that copy. Any other node needs a free slot.
-func (p *planner) isDirForShards(s *candidate, d volume.DiskReport, e *volume.Entry, own *volume.CopyReport) bool {
-	switch {
-	case !s.hasWorkingDir(d):
-		return false
-	case own != nil:
-		return own.Dir == d.Dir || own.Dir == ""
-	}
-	return d.Disk == p.diskTypeOf(s, e) && d.Used < d.Max
-}
-
-// sheddableAt returns the bytes of the whole copies in one directory that shards will replace. They are counted once
-// for a plan.
-func (p *planner) sheddableAt(at Location, code CodeSettings) int64 {
-	if p.sheddable == nil {
-		p.sheddable = sheddable(p.view, code)
-	}
-	return p.sheddable[at]
 }
 
 // loan describes shards that would borrow the room which a disk keeps for compactions.
@@ -262,9 +235,7 @@ func (s *candidate) roomWithLoan(d volume.DiskReport, l loan) int64 {
 	switch {
 	case holdersInDebt && l.isLastResort && awaitsNoShards: // uploads may have taken a part of the minimum too
 		room = roomWithMostOfMinimum
-	case holdersInDebt:
-		room = roomWithAllKept
-	case l.byHolder: // it is repaid at once, when it sheds its whole copy
+	case holdersInDebt, l.byHolder: // a holder is repaid at once, when it sheds its whole copy
 		room = roomWithAllKept
 	default:
 		room = roomWithoutLoan + repayableBytes
@@ -291,12 +262,8 @@ func (s *candidate) heldBackOn(d volume.DiskReport) int64 {
 // room that it keeps for compactions. A disk that still has three quarters of that room has no debt.
 func (c *candidates) debtOfHolders(vol *Volume) (debt int64) {
 	for _, h := range vol.Entry.InSync {
-		d, ok := c.diskOfCopy(vol, h)
-		if !ok {
-			continue
-		}
-		if room, kept := roomAboveMinimum(d), int64(d.KeptB); room < kept/4*3 {
-			debt = max(debt, kept-room)
+		if d, ok := c.diskOfCopy(vol, h); ok && roomAboveMinimum(d) < int64(d.KeptB)/4*3 {
+			debt = max(debt, int64(d.KeptB)-roomAboveMinimum(d))
 		}
 	}
 	return debt

@@ -26,17 +26,14 @@ func BalancePrimaries(v View, settings Settings, inCooldown func(volume.ID) bool
 			continue
 		}
 		for _, h := range e.InSync {
-			if gain := counts.gainOfHandOver(e, h.Node); gain > bestGain && p.suitsAsPrimary(vol, h) {
+			gain := counts.gainOfHandOver(e, h.Node)
+			if gain > bestGain && p.byID[h.Node].acceptsCopies() && vol.isHealthy(h) && !vol.isOnFullDisk(h) {
 				bestGain = gain
 				best, ok = HandOver{Volume: e.Volume, Epoch: e.Epoch, From: e.Primary, To: h.Node}, true
 			}
 		}
 	}
 	return best, ok
-}
-
-func (p *planner) suitsAsPrimary(vol *Volume, h volume.Holder) bool {
-	return p.byID[h.Node].acceptsCopies() && vol.isHealthy(h) && !vol.isOnFullDisk(h)
 }
 
 // primaryCounts says how many volumes each node leads. Open volumes are counted apart from the others.

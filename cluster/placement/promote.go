@@ -78,8 +78,6 @@ func (p *planner) promotedEntry(vol *Volume, c reportedCopy) (next volume.Entry,
 	inSync := slices.Contains(e.InSync, c.holder) && !vol.isObsoleteCopy(r)
 	onReadOnlyDisk := r.Frozen
 	failedWithoutFiles := r.State == volume.CopyFailed && r.Size == 0 && !onReadOnlyDisk
-	isUnusable := r.State == volume.CopyLost || failedWithoutFiles
-	wasNeverFilled := r.Size == 0 && r.Epoch == 0
 	switch {
 	case inSync && onReadOnlyDisk:
 		return next, fmt.Sprintf("the copy on node %s is in sync, on a read-only disk; "+
@@ -87,9 +85,9 @@ func (p *planner) promotedEntry(vol *Volume, c reportedCopy) (next volume.Entry,
 	case inSync && r.State == volume.CopyFailed:
 		return next, fmt.Sprintf(
 			"the copy on node %s is in sync and has failed; it continues by itself once its disk works", node)
-	case isUnusable, e.Coding != nil && onReadOnlyDisk:
+	case r.State == volume.CopyLost, failedWithoutFiles, onReadOnlyDisk && e.Coding != nil:
 		return next, fmt.Sprintf("the copy on node %s is %s (%s)", node, r.State, cmp.Or(r.Reason, "no reason given"))
-	case e.Coding != nil && wasNeverFilled:
+	case e.Coding != nil && r.Size == 0 && r.Epoch == 0: // it was never filled
 		return next, fmt.Sprintf("the copy on node %s has not been built from the shards yet", node)
 	case r.Generation > e.Generation:
 		return next, fmt.Sprintf("the copy on node %s is at generation %d, the volume only at %d",
@@ -97,12 +95,11 @@ func (p *planner) promotedEntry(vol *Volume, c reportedCopy) (next volume.Entry,
 	}
 	next = *e
 	next.Primary, next.InSync, next.Joining, next.Generation = node, []volume.Holder{c.holder}, nil, r.Generation
-	refused = p.planPromotedCoding(vol, &next, c)
-	return next, refused
+	return next, p.planPromotedCoding(vol, &next, c)
 }
 
-// isObsoleteCopy reports whether the volume has left the files of a copy behind: it was compacted, or
-// taken out of its shards. A copy in sync has such files only after a restore.
+// isObsoleteCopy reports whether the copy in r has files from before vol was compacted or taken out of its shards.
+// A copy in sync has such files only after a restore.
 func (vol *Volume) isObsoleteCopy(r *volume.CopyReport) bool {
 	missedCompaction := r.Generation < vol.Entry.Generation
 	missedDecoding := vol.Entry.Coding == nil && !hasPrefix(r)
@@ -111,22 +108,19 @@ func (vol *Volume) isObsoleteCopy(r *volume.CopyReport) bool {
 
 // copyOn returns the best copy of ours that a node reports of vol, whether the entry names it or not. A node may report
 // several: it may have got the disk of another node, or have a failed copy beside its replacement.
-func (p *planner) copyOn(vol *Volume, node volume.NodeID) (best reportedCopy, ok bool) {
-	reports := []*volume.CopyReport{vol.reportFrom(node)}
+func (p *planner) copyOn(vol *Volume, node volume.NodeID) (c reportedCopy, ok bool) {
+	consider := func(r *volume.CopyReport) {
+		if r != nil && !r.IsForeign() && (!ok || isBetterOnNode(r, c.report)) {
+			c, ok = reportedCopy{volume.Holder{Node: node, Copy: r.Copy}, r}, true
+		}
+	}
+	consider(vol.reportFrom(node))
 	for _, s := range p.strays[vol.Entry.Volume] {
 		if s.Node == node {
-			reports = append(reports, s.Report)
+			consider(s.Report)
 		}
 	}
-	for _, r := range reports {
-		if r == nil || r.IsForeign() {
-			continue
-		}
-		if !ok || isBetterOnNode(r, best.report) {
-			best, ok = reportedCopy{volume.Holder{Node: node, Copy: r.Copy}, r}, true
-		}
-	}
-	return best, ok
+	return c, ok
 }
 
 // isBetterOnNode reports whether to promote a instead of b, which is on the same node. If b is on a read-only disk, it

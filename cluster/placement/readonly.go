@@ -90,12 +90,10 @@ func (vol *Volume) WhyStateUnconfirmed() string {
 	e := vol.Entry
 	h, _, _ := e.Holder(e.Primary)
 	r := vol.reportFrom(e.Primary)
-	isOfThisEpoch := r != nil && r.Copy == h.Copy && r.Epoch == e.Epoch
-	shouldBeReadOnly := e.State == volume.StateReadOnly
 	switch {
 	case vol.isBad(h):
 		return "" // it is not written, whatever is decided
-	case !isOfThisEpoch || r.ReadOnly != shouldBeReadOnly:
+	case r == nil || r.Copy != h.Copy || r.Epoch != e.Epoch || r.ReadOnly != (e.State == volume.StateReadOnly):
 		return fmt.Sprintf("the primary on node %s has not confirmed the change yet", e.Primary)
 	case r.ReadOnly && r.Committed < r.Size:
 		return fmt.Sprintf("the primary on node %s is still finishing writes in progress", e.Primary)

@@ -30,8 +30,7 @@ func (d *draft) moveFrozenCopy() {
 		if !d.movesWithin(h.Node) {
 			s := d.byID[h.Node]
 			disk := d.diskTypeOf(s, e)
-			hasRoom := s.hasFreeSlot(disk) && s.hasFreeBytes(disk, d.vol.exactReport(h).Size)
-			if !hasRoom || d.isBusy(s) {
+			if !s.hasFreeSlot(disk) || !s.hasFreeBytes(disk, d.vol.exactReport(h).Size) || d.isBusy(s) {
 				continue
 			}
 			s.freeSlots[disk]--

@@ -129,7 +129,7 @@ type planner struct {
 	awaited    []volume.NodeID // see awaitedNodes
 
 	view        View
-	sheddable   map[Location]int64         // filled by sheddableAt
+	sheddable   map[Location]int64         // filled by shardRoomOn
 	uploadRooms map[volume.Spec]uploadRoom // filled by uploadRoomFor
 }
 
@@ -195,8 +195,7 @@ func (p *planner) beingDrained(vol *Volume, h volume.Holder) bool {
 		return false
 	}
 	r := vol.exactReport(h)
-	isInDrainedDir := r != nil && s.Drain.Has(r.Dir)
-	return s.Drain.Node || isInDrainedDir
+	return s.Drain.Node || r != nil && s.Drain.Has(r.Dir)
 }
 
 // isOverdue reports whether h has been down for so long that it counts as lost.
@@ -207,10 +206,7 @@ func (p *planner) isOverdue(h volume.Holder) bool {
 
 // willNotReturn reports whether the node of h is down and not waited for: it counts as lost, or h is being drained.
 func (p *planner) willNotReturn(vol *Volume, h volume.Holder) bool {
-	if p.isAlive(h) {
-		return false
-	}
-	return p.isOverdue(h) || p.beingDrained(vol, h)
+	return !p.isAlive(h) && (p.isOverdue(h) || p.beingDrained(vol, h))
 }
 
 // isOnFullDisk reports whether the node of h reports that the disk of that copy has no room.
@@ -238,8 +234,10 @@ func (p *planner) waitsForSpace(vol *Volume, h volume.Holder) bool {
 // deletionStep returns a step without a Change, which stands for the deletion of the volume.
 func deletionStep(id volume.ID, why string) Step { return Step{Volume: id, Reason: why} }
 
-// reconcile returns the next change of one volume, and false if it needs none. Each kind of volume has its own
-// function for that.
+// reconcile returns the next change of one volume, and false if it needs none. Unsure, new and
+// forked volumes, and those in shards, have their own functions. For all others it drops bad
+// copies, replaces a primary that is down, adds and removes copies, and updates the state for
+// space and time to live.
 func (p *planner) reconcile(vol *Volume) (Step, bool) {
 	switch {
 	case vol.Entry.Unsure:
@@ -257,13 +255,6 @@ func (p *planner) reconcile(vol *Volume) (Step, bool) {
 	case vol.IsFilled(): // from a backup
 		return p.finishRestore(vol)
 	}
-	return p.reconcilePlain(vol)
-}
-
-// reconcilePlain returns the next change of an ordinary volume in whole copies. Former copies that it needs come back
-// first. Otherwise it drops bad copies, replaces a primary that is down, adds and removes copies, and updates the state
-// for space and time to live.
-func (p *planner) reconcilePlain(vol *Volume) (Step, bool) {
 	if s, ok := p.rejoinContestingCopy(vol); ok {
 		return s, true
 	}
@@ -332,21 +323,13 @@ func (p *planner) needsNothing(vol *Volume) bool {
 			return false
 		}
 	}
-	return !p.needsOtherState(vol)
-}
-
-// needsOtherState reports whether a plain volume has to be closed, opened or deleted, for its space or time to live.
-func (p *planner) needsOtherState(vol *Volume) bool {
-	if state, remove, _ := vol.ttlTransition(); state != vol.Entry.State || remove {
-		return true
-	}
-	switch vol.Entry.State {
-	case volume.StateOpen:
-		return p.reachedSizeLimit(vol) || p.spaceForNewFiles(vol) == spaceLacking
-	case volume.StateNoRoom:
-		return p.spaceForNewFiles(vol) == spaceAvailable
-	}
-	return p.shouldReopen(vol)
+	space := p.spaceForNewFiles(vol)
+	closes := e.State == volume.StateOpen && (p.reachedSizeLimit(vol) || space == spaceLacking)
+	hasRoomAgain := e.State == volume.StateNoRoom && space == spaceAvailable
+	opens := hasRoomAgain || p.shouldReopen(vol)
+	state, remove, _ := vol.ttlTransition()
+	ages := state != e.State || remove
+	return !closes && !opens && !ages
 }
 
 // diskSpace says whether the disks of a volume can take new files.
@@ -406,17 +389,14 @@ func (p *planner) whyCreationFailed(vol *Volume, h volume.Holder) string {
 	if vol.Entry.Restoring != nil {
 		timeout *= restoreCreationFactor
 	}
-	isUpButNotReady := p.isAlive(h) && !p.byID[h.Node].Ready
 	switch {
 	case vol.isBad(h):
 		return fmt.Sprintf("node %s could not create its copy: %s", h.Node, vol.describeBad(h))
 	case !p.isAlive(h) && p.awayFor(h) > p.settings.NewTimeout:
 		return fmt.Sprintf("node %s went down before the volume was opened", h.Node)
-	case vol.isHealthy(h):
-		return ""
-	case isUpButNotReady && vol.InStateFor > timeout:
+	case vol.InStateFor > timeout && !vol.isHealthy(h) && p.isAlive(h) && !p.byID[h.Node].Ready:
 		return fmt.Sprintf("node %s is not ready, and has not created its copy", h.Node)
-	case vol.InStateFor > 5*timeout:
+	case vol.InStateFor > 5*timeout && !vol.isHealthy(h):
 		return fmt.Sprintf("node %s has not created its copy within %v", h.Node, 5*timeout)
 	}
 	return ""

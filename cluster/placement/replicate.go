@@ -16,10 +16,7 @@ import (
 // down count, and free space is not checked.
 func CheckReplication(v View, spec volume.Spec) error {
 	c := newCandidates(v)
-	eligible := func(s *candidate) bool {
-		mayHaveDiskType := len(s.Disks) == 0 || s.hasDirOfType(spec.Disk)
-		return s.isStaying() && mayHaveDiskType
-	}
+	eligible := func(s *candidate) bool { return s.isStaying() && (len(s.Disks) == 0 || s.hasDirOfType(spec.Disk)) }
 	// A node whose rack or disks are not known yet may be the one that fits.
 	if c.hasUnknownLocation() || c.findFullLayout(GrowRequest{Spec: spec}, eligible) != nil {
 		return nil
@@ -81,8 +78,7 @@ func ReplicationStatus(v View, settings Settings, r cluster.Replication) cluster
 // isSpreadingShards reports whether vol has new holders for its shards, after a change of its replication.
 func (vol *Volume) isSpreadingShards() bool {
 	e := vol.Entry
-	replicationWasChanged := e.Super != nil
-	return replicationWasChanged && isInShards(e) && len(e.Joining) > 0
+	return e.Super != nil && isInShards(e) && len(e.Joining) > 0 // Super: the replication has changed
 }
 
 // isChangingReplication reports whether the copies of e have yet to follow a change of its replication.
@@ -90,8 +86,7 @@ func isChangingReplication(e *volume.Entry) bool { return e.Before != nil }
 
 // markMisplacedCopies sends away the copies that do not fit a volume's new replication. One in sync is listed as
 // leaving, and leaves when others are in sync; a joining one is dropped at once. A copy that may have bytes which no
-// other has is spared. Nothing changes while the rack of a staying copy is unknown, or no nodes allow the new
-// placement.
+// other has is spared. Nothing changes while a staying copy's rack is unknown, or no nodes allow the new placement.
 func (d *draft) markMisplacedCopies() {
 	e := &d.next
 	if !isChangingReplication(e) {
@@ -180,8 +175,8 @@ func (d *draft) subsetAround(anchor volume.NodeID, copies []volume.Holder) (fit 
 	return fit
 }
 
-// canCompleteAround reports whether the volume can get a full layout with the most copies in the rack of anchor. The
-// layout may use the copies in kept, and the nodes that hold none yet.
+// canCompleteAround reports whether the nodes of the copies in kept, together with nodes that have no copy of the
+// volume, allow a full layout of its placement. The rack of the node anchor must get the most copies.
 func (d *draft) canCompleteAround(anchor volume.NodeID, kept []volume.Holder) bool {
 	return d.hasLayoutAround(d.next.Spec.Placement, anchor, func(s *candidate) bool {
 		if _, _, holds := d.vol.Entry.Holder(s.ID); holds {
@@ -205,13 +200,11 @@ func AllowsReplication(v View, p volume.Placement) bool {
 	tried := map[volume.DiskType]bool{}
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
-			if tried[d.Disk] {
-				continue
-			}
-			tried[d.Disk] = true
-			if CheckReplication(View{Nodes: v.Nodes}, volume.Spec{Placement: p, Disk: d.Disk}) == nil {
+			spec := volume.Spec{Placement: p, Disk: d.Disk}
+			if !tried[d.Disk] && CheckReplication(View{Nodes: v.Nodes}, spec) == nil {
 				return true
 			}
+			tried[d.Disk] = true
 		}
 	}
 	return false

@@ -29,13 +29,8 @@ func GrantRequest(v View, settings Settings, vol Volume, req volume.Request) (ca
 	p := &planner{candidates: newCandidates(v), settings: settings.WithDefaults()}
 	d := &draft{planner: p, vol: &vol, next: *e}
 	d.next.InSync, d.next.Joining = slices.Clone(e.InSync), slices.Clone(e.Joining)
-	return d.grant(req)
-}
-
-// grant edits the draft as the kind of req asks, and returns the change. That is valid only without an error.
-func (d *draft) grant(req volume.Request) (ch catalog.Change, err error) {
-	e := d.vol.Entry
-	ch.Version = e.Version
+	ch := catalog.Change{Version: e.Version}
+	var err error
 	switch req.Kind {
 	case volume.RequestLead:
 		ch.Renew = true

@@ -158,9 +158,8 @@ func (p *planner) isAtRest(vol *Volume) bool {
 	if e.Coding != nil {
 		return hasEachShardOnce(e)
 	}
-	// On a nearly full disk, other volumes decide whether it stays open.
-	mayBeClosed := e.State == volume.StateOpen && p.hasCopyAbove(vol, lowWatermark)
-	return !mayBeClosed
+	// on a nearly full disk, other volumes decide whether it stays open
+	return e.State != volume.StateOpen || !p.hasCopyAbove(vol, lowWatermark)
 }
 
 // isAhead reports whether the copy c knows of a decision that the entry of vol lacks.

@@ -33,42 +33,32 @@ type RestoreRequest struct {
 func PlanRestore(v View, cat *catalog.Catalog, settings Settings, req RestoreRequest) (plan RestorePlan, err error) {
 	p := newRestorePlanner(v, cat, settings, req)
 	for _, b := range req.Volumes {
-		outcome, err := p.outcomeFor(b)
-		if err != nil {
-			return RestorePlan{}, fmt.Errorf("%s: %w", describeBackedUp(b), err)
+		o, decided := p.judge(b)
+		if !decided {
+			if o, err = p.place(b); err != nil {
+				return RestorePlan{}, fmt.Errorf("%s: %w", describeBackedUp(b), err)
+			}
 		}
-		plan.Outcomes = append(plan.Outcomes, outcome)
-		if getsNewCopies := len(outcome.Nodes) > 0; !getsNewCopies {
+		if vol := p.volumes[b.Volume]; vol != nil && req.Yielding[b.Volume] {
+			o.Taken = &vol.Entry.Spec // of the volume that has the number now, and will give it up
+		}
+		o.Volume = b.Volume
+		if o.Why != "" {
+			o.Why = describeBackedUp(b) + ": " + o.Why
+		}
+		plan.Outcomes = append(plan.Outcomes, o)
+		if len(o.Nodes) == 0 { // it gets no new copies
 			continue
 		}
-		if p.goesIntoShards(outcome.Spec, b.Restoring) {
+		if p.goesIntoShards(o.Spec, b.Restoring) {
 			p.isRoomComing = true // so later volumes may wait for that room
 			if req.InWaves {
 				b.Restoring.Form = volume.FormShards
 			}
 		}
-		plan.Volumes = append(plan.Volumes, p.newLife(b, outcome))
+		plan.Volumes = append(plan.Volumes, p.newLife(b, o))
 	}
 	return plan, nil
-}
-
-// outcomeFor decides what becomes of the volume b of a backup. If b needs new copies, it reserves their nodes.
-func (p *restorePlanner) outcomeFor(b cluster.RestoreVolume) (o cluster.RestoreOutcome, err error) {
-	o, decided := p.judge(b)
-	if !decided {
-		o, err = p.place(b)
-		if err != nil {
-			return cluster.RestoreOutcome{}, err
-		}
-	}
-	o.Volume = b.Volume
-	if vol := p.volumes[b.Volume]; vol != nil && p.req.Yielding[b.Volume] {
-		o.Taken = &vol.Entry.Spec // of the volume that has the number now, and will give it up
-	}
-	if o.Why != "" {
-		o.Why = describeBackedUp(b) + ": " + o.Why
-	}
-	return o, nil
 }
 
 func describeBackedUp(b cluster.RestoreVolume) string {
@@ -145,11 +135,9 @@ func (p *restorePlanner) judge(b cluster.RestoreVolume) (o cluster.RestoreOutcom
 // judgeNumber decides about the volume b of a backup by what its number means in this cluster. decided is false if b
 // needs new copies: its number is free or is given up, or its unfinished restore must start over.
 func (p *restorePlanner) judgeNumber(b cluster.RestoreVolume) (o cluster.RestoreOutcome, decided bool) {
-	if isGivenUp := p.req.Yielding[b.Volume] || p.reuses(b); isGivenUp { // by the volume that has or had the number
-		return o, false
-	}
 	vol, isSameVolume := p.volumes[b.Volume], p.isSameVolume(b)
 	switch {
+	case p.req.Yielding[b.Volume], p.reuses(b): // the volume that has or had the number gives it up
 	case vol != nil && isSameVolume && vol.Entry.Spec.MayBeSameVolume(b.Spec):
 		return p.judgeExisting(b, vol)
 	case vol != nil:
@@ -194,16 +182,15 @@ func (p *restorePlanner) judgeExisting(b cluster.RestoreVolume, vol *Volume) (o 
 		return o, true
 	}
 	o.State = cluster.RestoreFilling
-	sameLog := e.Restoring.Log == b.Restoring.Log && e.Generation == b.Generation
-	switch {
+	usable := func(h volume.Holder) bool { return !vol.isBad(h) && !p.isOverdue(h) }
+	switch sameLog := e.Restoring.Log == b.Restoring.Log && e.Generation == b.Generation; {
 	case e.Unsure && !sameLog: // after a recovery of the masters the entry may be outdated, so it is not replaced
 		return refusal(b, "%s", o.Why), true
 	case e.Unsure:
 		return o, true
+	default:
+		return o, sameLog && slices.ContainsFunc(e.InSync, usable)
 	}
-	usable := func(h volume.Holder) bool { return !vol.isBad(h) && !p.isOverdue(h) }
-	canGoOn := sameLog && slices.ContainsFunc(e.InSync, usable)
-	return o, canGoOn
 }
 
 // whyUnreadable says why no copy of vol can be read, and what to do; "" if one can.
@@ -261,7 +248,10 @@ func (p *restorePlanner) place(b cluster.RestoreVolume) (cluster.RestoreOutcome,
 	if err != nil {
 		return refusal(b, "%v; add volume servers, or choose another with --replication", err), nil
 	}
-	blocked := func(s *candidate) bool { return p.hasForeignFiles(s, b.Volume) }
+	blocked := func(s *candidate) bool {
+		isForeignHere := func(o Stray) bool { return o.Node == s.ID && o.Report.IsForeign() }
+		return slices.Contains(s.Blocked, b.Volume) || slices.ContainsFunc(p.allStrays[b.Volume], isForeignHere)
+	}
 	vol := p.volumes[b.Volume]
 	if vol != nil {
 		p.release(vol) // the new copies replace its present ones
@@ -280,12 +270,6 @@ func (p *restorePlanner) place(b cluster.RestoreVolume) (cluster.RestoreOutcome,
 		return refusal(b, "%v", err), nil
 	}
 	return cluster.RestoreOutcome{State: cluster.RestoreFilling, Spec: spec, Nodes: nodes}, nil
-}
-
-// hasForeignFiles reports whether s has another program's files with the number id.
-func (p *restorePlanner) hasForeignFiles(s *candidate, id volume.ID) bool {
-	isForeignHere := func(o Stray) bool { return o.Node == s.ID && o.Report.IsForeign() }
-	return slices.Contains(s.Blocked, id) || slices.ContainsFunc(p.allStrays[id], isForeignHere)
 }
 
 // chooseSpec returns the spec that is closest to the backup's, of those that the nodes could meet if all were up. It

@@ -20,8 +20,17 @@ type restoreSpace struct{ *balancer }
 // way to it, and by the planned loads. A directory without a limit on its volumes counts as having endless slots.
 func newRestoreSpace(v View, settings Settings, planned []cluster.PlannedLoad) restoreSpace {
 	r := restoreSpace{newBalancer(v, settings)}
-	for _, load := range planned {
-		r.addPlannedLoad(load)
+	for _, l := range planned {
+		s := r.byID[l.Node]
+		if s == nil || l.Copies <= 0 {
+			continue
+		}
+		portions := min(l.Copies, maxPlannedCopies)
+		for range portions { // one by one, so that the bytes spread over the node's disks
+			r.addBytes(s, l.Disk, l.Bytes/int64(portions))
+		}
+		s.freeSlots[l.Disk] -= l.Copies
+		s.copies += l.Copies
 	}
 	for _, s := range r.all {
 		for _, d := range s.Disks {
@@ -34,20 +43,6 @@ func newRestoreSpace(v View, settings Settings, planned []cluster.PlannedLoad) r
 	return r
 }
 
-// addPlannedLoad counts the bytes and slots of copies that are planned for a node, and not in the view.
-func (r restoreSpace) addPlannedLoad(load cluster.PlannedLoad) {
-	s := r.byID[load.Node]
-	if s == nil || load.Copies <= 0 {
-		return
-	}
-	portions := min(load.Copies, maxPlannedCopies)
-	for range portions { // one by one, so that the bytes spread over the node's disks
-		r.addBytes(s, load.Disk, load.Bytes/int64(portions))
-	}
-	s.freeSlots[load.Disk] -= load.Copies
-	s.copies += load.Copies
-}
-
 const (
 	// maxPlannedCopies bounds the steps in which a planned load is spread.
 	maxPlannedCopies = 64
@@ -57,13 +52,10 @@ const (
 // roomiestDisk returns the disk of s with the most room; nil if its size is not known.
 func (r restoreSpace) roomiestDisk(s *candidate, kind volume.DiskType) (best *disk) {
 	room := func(d *disk) int64 { return d.fs.freeBytes + d.fs.pendingFreeBytes }
-	takesCopies := func(dir volume.DiskReport) bool { return dir.Fenced == "" && dir.Used < dir.Max }
 	for _, d := range r.disks {
-		isOfThatKind := d.node == s && d.diskType == kind
-		if !isOfThatKind || !slices.ContainsFunc(d.dirs, takesCopies) {
-			continue
-		}
-		if best == nil || room(d) > room(best) {
+		usable := func(dir volume.DiskReport) bool { return dir.Fenced == "" && dir.Used < dir.Max }
+		takesCopy := d.node == s && d.diskType == kind && slices.ContainsFunc(d.dirs, usable)
+		if takesCopy && (best == nil || room(d) > room(best)) {
 			best = d
 		}
 	}
@@ -112,7 +104,12 @@ func (r restoreSpace) reserve(spec volume.Spec, size int64, blocked func(*candid
 // reserveOn chooses the nodes for all copies of a volume among those that fits accepts, the primary first, and counts
 // their space as taken. It prefers emptier disks, and returns nil if the nodes are too few.
 func (r restoreSpace) reserveOn(spec volume.Spec, size int64, fits func(*candidate) bool) []volume.NodeID {
-	r.preferEmptierDisks(spec.Disk)
+	for _, s := range r.all {
+		s.specCopies = 0 // findFullLayout sorts by this first, so here it holds the disk's percentage in use
+		if d := r.roomiestDisk(s, spec.Disk); d != nil {
+			s.specCopies = int(100 * d.fullnessWith(0))
+		}
+	}
 	takesIt := func(s *candidate) bool { return s.SupportsRestore && fits(s) }
 	nodes := r.findFullLayout(GrowRequest{Spec: spec}, takesIt)
 	if nodes == nil {
@@ -123,17 +120,6 @@ func (r restoreSpace) reserveOn(spec volume.Spec, size int64, fits func(*candida
 	}
 	r.reserveVolume(nodes, spec.Disk)
 	return nodes
-}
-
-// preferEmptierDisks makes findFullLayout take the nodes with the emptiest disks first. That function sorts nodes by
-// specCopies, which a restore has no other use for. So this field gets the percentage of the disk that is in use.
-func (r restoreSpace) preferEmptierDisks(kind volume.DiskType) {
-	for _, s := range r.all {
-		s.specCopies = 0
-		if d := r.roomiestDisk(s, kind); d != nil {
-			s.specCopies = int(100 * d.fullnessWith(0))
-		}
-	}
 }
 
 // errNoNodes says, node by node, why reserve has found no place for a volume. The error matches ErrAway if waiting may

@@ -51,9 +51,9 @@ func (p *restorePlanner) willFreeRoom(vol Volume) bool {
 	}
 }
 
-// placeBesideShards chooses nodes for a volume of size bytes that then still have room for the shards of earlier
-// volumes. It leaves out the blocked nodes. If only room is lacking, the outcome is that the volume waits. decided is
-// false if something else is lacking, so that waiting would not help.
+// placeBesideShards reserves nodes for a volume of size bytes. Each must not be blocked, and must still have room for
+// the shards of earlier volumes. If only room is lacking, the outcome is that the volume waits. If anything else is
+// lacking, waiting would not help, and decided is false.
 func (p *restorePlanner) placeBesideShards(
 	spec volume.Spec, size int64, blocked func(*candidate) bool,
 ) (o cluster.RestoreOutcome, decided bool) {

@@ -56,8 +56,7 @@ func (p *planner) finishRestore(vol *Volume) (Step, bool) {
 	d, r := p.draftOf(vol), vol.Entry.Restoring
 	endRestoring(&d.next)
 	d.addReason("it has all %d bytes of the backup", r.Log.End)
-	hasRecords := r.Log.End > superBlockSize
-	hasExpiringFiles := !d.next.Spec.TTL.IsZero() && hasRecords // new files would delay their removal
+	hasExpiringFiles := !d.next.Spec.TTL.IsZero() && r.Log.End > superBlockSize // new files would delay their removal
 	staysClosed := r.Adopted || hasExpiringFiles || d.next.Form == volume.FormShards
 	hasRoom := r.Log.End <= p.settings.VolumeLimit/4*3
 	if d.next.State == volume.StateFull && !staysClosed && hasRoom {
@@ -75,21 +74,17 @@ func endRestoring(e *volume.Entry) {
 	if r.ReadOnly {
 		e.State = volume.StateReadOnly
 	}
-	isImpossible := r.ReadOnly && r.Form == volume.FormShards // a read-only volume cannot go into shards
-	if e.Coding == nil && !isImpossible {
+	if e.Coding == nil && !(r.ReadOnly && r.Form == volume.FormShards) { // a read-only volume cannot go into shards
 		e.Form = cmp.Or(e.Form, r.Form)
 	}
 }
 
 // recoverRestoring sets the state of next, the recovered entry of a volume that was being restored by the entry old.
-// The masters may have lost the decision that ended the restore. So it ends if the newest copy shows that the volume
-// has been in use since. Otherwise the restore goes on.
+// The masters may have lost the decision that ended the restore. So the restore ends if the newest copy has since been
+// compacted, put into shards or written to.
 func recoverRestoring(next, old *volume.Entry, newest *volume.CopyReport) {
 	next.State = volume.StateReadOnly
-	wasCompacted := next.Generation != old.Generation
-	wasEncoded := next.Coding != nil
-	wasWrittenTo := newest.Size > old.Restoring.Log.End
-	if wasCompacted || wasEncoded || wasWrittenTo {
+	if next.Generation != old.Generation || next.Coding != nil || newest.Size > old.Restoring.Log.End {
 		endRestoring(next)
 	}
 }

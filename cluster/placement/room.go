@@ -23,13 +23,10 @@ func WhyNoRoom(nodes View, fullView func() View, collection string, p volume.Pla
 	v := fullView()
 	c := newCandidates(v)
 	for vol := range v.eachVolume {
-		spec := vol.Entry.Spec
-		isInCollection := collection == "" || spec.Collection == collection
-		if spec.Placement != p || !isInCollection {
-			continue
-		}
-		if writable, _ := c.writability(vol); writable || vol.Entry.State == volume.StateNew {
-			return nil
+		if spec := vol.Entry.Spec; spec.Placement == p && (collection == "" || spec.Collection == collection) {
+			if writable, _ := c.writability(vol); writable || vol.Entry.State == volume.StateNew {
+				return nil
+			}
 		}
 	}
 	if _, helps := FreeSlots(v, req, now); helps { // deleting empty volumes makes room for a new one

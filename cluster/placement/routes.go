@@ -77,8 +77,7 @@ func countUsefulRoutes(v View, spec volume.Spec, limit int) (useful int) {
 	planned, _ := PlaceVolumes(v, GrowRequest{Spec: spec}, limit) // none after an error
 	for _, pair := range planned {
 		r := route{spec, pair[0], pair[len(pair)-1]}
-		sharedVolumes := routes[r] + routes[r.reversed()]
-		if len(pair) < 2 || sharedVolumes >= 2 {
+		if len(pair) < 2 || routes[r]+routes[r.reversed()] >= 2 {
 			break
 		}
 		routes[r]++

@@ -29,11 +29,18 @@ const noExtraHost, oneExtraHost = 0, 1
 // placeShards can place. A narrower scheme takes more space for good. So the volume waits if a scheme lacks only room
 // that other work may free.
 func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayout, blocker noConversion) {
-	size, rooms := vol.reportFrom(vol.Entry.Primary).Committed, p.shardRoomsFor(vol, code)
+	e, size := vol.Entry, vol.reportFrom(vol.Entry.Primary).Committed
+	rooms, unlimited := map[*candidate]shardRoom{}, map[*candidate]shardRoom{}
+	for _, s := range p.all {
+		isEligible := volume.HasNode(e.InSync, s.ID) || s.acceptsCopies() && p.suitsShards(s, e)
+		if room, ok := p.shardRoomOn(s, vol, code); ok && isEligible {
+			rooms[s], unlimited[s] = room, shardRoom{now: math.MaxInt64}
+		}
+	}
 	why := "it is so small that shards would not save space" // holds if the loop skips every scheme
 	schemeWithoutRoom := ""                                  // the last one that lacked only room, as in "4+2"
 	for _, scheme := range code.shardSchemes() {
-		if !scheme.savesSpace(vol.Entry, size) {
+		if !scheme.savesSpace(e, size) {
 			continue
 		}
 		l, why = p.placeShards(scheme, vol, rooms)
@@ -41,7 +48,7 @@ func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayo
 			l.insteadOf = schemeWithoutRoom
 			return l, noConversion{}
 		}
-		if !p.wouldFitWithRoom(scheme, vol, rooms) {
+		if _, whyNever := p.placeShards(scheme, vol, unlimited); whyNever != "" {
 			continue
 		}
 		if code.AwaitsRoom {
@@ -50,32 +57,6 @@ func (p *planner) chooseShardLayout(vol *Volume, code CodeSettings) (l shardLayo
 		schemeWithoutRoom = fmt.Sprintf("%d+%d", scheme.data, scheme.parity)
 	}
 	return shardLayout{}, noConversion{why: why, tooFewNodes: true}
-}
-
-// shardRoomsFor returns the room on each node that is eligible for shards of vol.
-func (p *planner) shardRoomsFor(vol *Volume, code CodeSettings) map[*candidate]shardRoom {
-	rooms := map[*candidate]shardRoom{}
-	for _, s := range p.all {
-		isHolder := volume.HasNode(vol.Entry.InSync, s.ID)
-		mayJoin := s.acceptsCopies() && p.suitsShards(s, vol.Entry)
-		if !isHolder && !mayJoin {
-			continue
-		}
-		if room, hasDir := p.shardRoomOn(s, vol, code); hasDir {
-			rooms[s] = room
-		}
-	}
-	return rooms
-}
-
-// wouldFitWithRoom reports whether the shards of a scheme could be placed if the nodes in rooms had unlimited room.
-func (p *planner) wouldFitWithRoom(scheme shardLayout, vol *Volume, rooms map[*candidate]shardRoom) bool {
-	unlimited := map[*candidate]shardRoom{}
-	for s := range rooms {
-		unlimited[s] = shardRoom{now: math.MaxInt64}
-	}
-	_, why := p.placeShards(scheme, vol, unlimited)
-	return why == ""
 }
 
 // shardSchemes lists the numbers of shards to try, the widest first.
@@ -97,9 +78,7 @@ func (l shardLayout) shardLength(size int64) int64 {
 }
 
 func (l shardLayout) savesSpace(e *volume.Entry, size int64) bool {
-	inShards := l.shardLength(size) * int64(l.data+l.parity)
-	inCopies := size * int64(e.Spec.Placement.Copies())
-	return inShards < inCopies
+	return l.shardLength(size)*int64(l.data+l.parity) < size*int64(e.Spec.Placement.Copies())
 }
 
 // placeShards chooses the nodes for the shards of vol, or says why it cannot. l brings only the numbers of shards and
@@ -120,6 +99,14 @@ func (p *planner) placeShards(
 	isUsedOrFull := func(s *candidate) bool { return slices.Contains(l.nodes, s) || rooms[s].now < shardLength }
 	spareNodes := slices.DeleteFunc(slices.Clone(p.all), isUsedOrFull)
 	fullNodeCount := len(rooms) - len(l.nodes) - len(spareNodes) // eligible, but without room for one shard
+	betterNext := func(a, b *candidate) int {
+		roomier := 0
+		if isPressed {
+			roomier = cmp.Compare(rooms[b].later, rooms[a].later)
+		}
+		emptierRack := cmp.Compare(l.nodesInRack(a), l.nodesInRack(b))
+		return cmp.Or(emptierRack, roomier, cmp.Compare(a.copies, b.copies), breakTie(vol.Entry.Volume, a.ID, b.ID))
+	}
 	for {
 		l.distribute(placement, rooms, shardLength)
 		if l.survivesLosses(placement, noExtraHost) {
@@ -130,7 +117,7 @@ func (p *planner) placeShards(
 		survivesExtra := l.survivesLosses(placement, oneExtraHost)
 		usesAllNodes := !slices.Contains(l.parts, 0) // each node has got a shard
 		beatsEarlier := usesAllNodes && (survivesExtra || isPressed)
-		if isValid := why == ""; isValid && (best.nodes == nil || beatsEarlier) {
+		if why == "" && (best.nodes == nil || beatsEarlier) {
 			best = shardLayout{data: l.data, parity: l.parity, nodes: slices.Clone(l.nodes), parts: l.parts}
 		}
 		isGoodEnough := best.nodes != nil && survivesExtra
@@ -138,7 +125,7 @@ func (p *planner) placeShards(
 		if isGoodEnough || cannotGrow {
 			break
 		}
-		next := l.chooseNextNode(spareNodes, vol.Entry.Volume, rooms, isPressed)
+		next := slices.MinFunc(spareNodes, betterNext)
 		l.nodes = append(l.nodes, next)
 		spareNodes = slices.DeleteFunc(spareNodes, func(s *candidate) bool { return s == next })
 	}
@@ -146,20 +133,6 @@ func (p *planner) placeShards(
 		return best, why
 	}
 	return best, ""
-}
-
-// chooseNextNode chooses a further node for the shards of the volume id. It prefers the rack with the fewest nodes of
-// l, then the most room if the volume is on a pressed disk, and then the fewest copies.
-func (l *shardLayout) chooseNextNode(
-	among []*candidate, id volume.ID, rooms map[*candidate]shardRoom, isPressed bool,
-) *candidate {
-	return slices.MinFunc(among, func(a, b *candidate) int {
-		byRack, byRoom := cmp.Compare(l.nodesInRack(a), l.nodesInRack(b)), 0
-		if isPressed {
-			byRoom = cmp.Compare(rooms[b].later, rooms[a].later)
-		}
-		return cmp.Or(byRack, byRoom, cmp.Compare(a.copies, b.copies), breakTie(id, a.ID, b.ID))
-	})
 }
 
 // describeWithoutRoom returns what follows whyTooFewNodes if so many nodes lack only the room.
@@ -210,9 +183,7 @@ func (p *planner) suitsShards(s *candidate, e *volume.Entry) bool {
 // not known counts as having them.
 func (s *candidate) hasFreeBytes(disk volume.DiskType, size int64) bool {
 	return slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool {
-		works := d.Fenced == "" && !d.Missing
-		hasRoom := d.AllB == 0 || d.FreeB > uint64(size)
-		return d.Disk == disk && works && hasRoom
+		return d.Disk == disk && d.Fenced == "" && !d.Missing && (d.AllB == 0 || d.FreeB > uint64(size))
 	})
 }
 
@@ -302,52 +273,37 @@ func (l *shardLayout) survivesLosses(p volume.Placement, extraHosts int) bool {
 		worstCaseLoss(shardsOnHost, lostHosts+extraHosts) <= l.parity
 }
 
-// maxDuplicateTries bounds the complete assignments of shards that resolveDuplicates checks.
-const maxDuplicateTries = 200
-
-// resolveDuplicates assigns each shard that several nodes have to only one of them, so that the layout survives the
-// losses that placement p requires. It reports whether it found such an assignment, which it leaves in l.parts.
+// resolveDuplicates assigns each shard that several nodes have to only one of them, so that the layout
+// survives the losses that placement p requires. It reports whether it found such an assignment, which it
+// leaves in l.parts. It searches by backtracking, nodes with the fewest shards first, and gives up after 200
+// assignments.
 func (l *shardLayout) resolveDuplicates(p volume.Placement) bool {
-	search := duplicateSearch{layout: l, placement: p, triesLeft: maxDuplicateTries}
-	return search.resolveFrom(0)
-}
-
-// duplicateSearch is the state of resolveDuplicates, which searches by backtracking.
-type duplicateSearch struct {
-	layout    *shardLayout
-	placement volume.Placement
-	triesLeft int
-}
-
-// resolveFrom leaves this shard and all later ones to one node each, and reports whether the layout then survives
-// enough losses. For each shard it tries the nodes with the fewest shards first. It fails once the tries are used up.
-func (s *duplicateSearch) resolveFrom(shard int) bool {
-	l := s.layout
-	if allAreAssigned := shard == l.data+l.parity; allAreAssigned {
-		s.triesLeft--
-		return l.survivesLosses(s.placement, noExtraHost)
-	}
-	bit, before := uint32(1)<<shard, slices.Clone(l.parts)
-	owners := ownersOf(bit, before)
-	if len(owners) < 2 {
-		return s.resolveFrom(shard + 1)
-	}
-	for _, keeper := range owners {
-		for _, i := range owners {
-			if i != keeper {
-				l.parts[i] &^= bit
+	tries := 200
+	var resolveFrom func(shard int) bool
+	resolveFrom = func(shard int) bool {
+		if shard == l.data+l.parity {
+			tries--
+			return l.survivesLosses(p, noExtraHost)
+		}
+		bit, before := uint32(1)<<shard, slices.Clone(l.parts)
+		owners := ownersOf(bit, before)
+		if len(owners) < 2 {
+			return resolveFrom(shard + 1)
+		}
+		for _, owner := range owners {
+			for _, i := range owners {
+				if i != owner {
+					l.parts[i] &^= bit
+				}
 			}
+			if resolveFrom(shard+1) || tries <= 0 {
+				return tries > 0
+			}
+			copy(l.parts, before)
 		}
-		survives := s.resolveFrom(shard + 1)
-		if s.triesLeft <= 0 {
-			return false
-		}
-		if survives {
-			return true
-		}
-		copy(l.parts, before)
+		return false
 	}
-	return false
+	return resolveFrom(0)
 }
 
 // ownersOf returns the indexes of the parts that have a shard, those with the fewest shards first.
@@ -375,16 +331,12 @@ func worstCaseLoss[K comparable](shards map[K]int, n int) (lost int) {
 func (l shardLayout) nodesNeeded(p volume.Placement) int {
 	shards, lostNodes := l.data+l.parity, p.Copies()-1
 	nodes := 2*lostNodes + 1 // a majority must be left, for deletions to go on (rule R20)
-	for nodes <= shards && shardsOnFullest(lostNodes, nodes, shards) > l.parity {
+	// With the shards spread evenly over n nodes, this many are on the fullest nodes that may be lost.
+	lostShards := func(n int) int { return lostNodes*(shards/n) + min(lostNodes, shards%n) }
+	for nodes <= shards && lostShards(nodes) > l.parity {
 		nodes++
 	}
 	return nodes
-}
-
-// shardsOnFullest returns how many shards the n fullest nodes have, if the shards are spread evenly over all nodes.
-func shardsOnFullest(n, nodes, shards int) int {
-	onEveryNode, nodesWithOneMore := shards/nodes, shards%nodes
-	return n*onEveryNode + min(n, nodesWithOneMore)
 }
 
 // whyTooFewNodes explains why the shards of l do not survive the losses that placement p

@@ -65,9 +65,8 @@ func (d *draft) demoteBadCopies() {
 	}
 	// A bad joining copy leaves the entry if its node has another copy in sync, which still holds the shards.
 	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
-		old, oldIsInSync, _ := d.next.Holder(h.Node)
-		isReplacement := oldIsInSync && old != h
-		if !isReplacement || !d.vol.isBad(h) {
+		old, inSync, _ := d.next.Holder(h.Node)
+		if !inSync || old == h || !d.vol.isBad(h) {
 			return false
 		}
 		d.addReason("the replacement for the copy on node %s is %s", h.Node, d.vol.describeBad(h))
@@ -92,8 +91,7 @@ func (d *draft) applyReplicationToShards() {
 		return
 	}
 	if d.next.Coding.Stage == volume.CodingDone {
-		layout, _ := d.layoutOf(d.holdersAndParts())
-		if survivesAsItIs := layout.resolveDuplicates(d.next.Spec.Placement); survivesAsItIs {
+		if l, _ := d.layoutOf(d.holdersAndParts()); l.resolveDuplicates(d.next.Spec.Placement) {
 			d.next.Before = nil
 			d.addReason("its shards survive the loss of as many hosts as copies with replication %s would",
 				d.next.Spec.Placement)
@@ -180,8 +178,8 @@ func (d *draft) cannotBeginShard(s *candidate) bool {
 	awaitsDrop := func(o Stray) bool {
 		return o.Node == s.ID && !o.Report.IsForeign() && o.Report.State == volume.CopyHealthy
 	}
-	hasPlace := d.mayHoldShards(s, &d.next) && d.fitsRebuild(s, d.vol.shardLength())
-	return !hasPlace || d.isBusy(s) || slices.ContainsFunc(d.strays[d.next.Volume], awaitsDrop)
+	return !d.mayHoldShards(s, &d.next) || !d.fitsRebuild(s, d.vol.shardLength()) || d.isBusy(s) ||
+		slices.ContainsFunc(d.strays[d.next.Volume], awaitsDrop)
 }
 
 // exactReport returns the report on exactly copy h, or nil if there is none.
@@ -195,8 +193,7 @@ func (vol *Volume) exactReport(h volume.Holder) *volume.CopyReport {
 // confirmedShards returns the shards that h certainly has: it is live and in sync, and reports them.
 func (d *draft) confirmedShards(h volume.Holder) uint32 {
 	c, r := d.vol.Entry.Coding, d.vol.exactReport(h)
-	isLiveAndInSync := d.isLive(h) && slices.Contains(d.vol.Entry.InSync, h)
-	if r == nil || !isLiveAndInSync || !areShardsOf(c, r.Shards) {
+	if r == nil || !d.isLive(h) || !slices.Contains(d.vol.Entry.InSync, h) || !areShardsOf(c, r.Shards) {
 		return 0
 	}
 	return r.Shards.Here
@@ -212,16 +209,13 @@ func (d *draft) partNeedsReplacement(h volume.Holder) bool {
 	return d.vol.isBad(h) || d.isOverdue(h) || d.isLeaving(d.vol, h)
 }
 
-// lostShards returns the shards that h was given, has lost, and cannot make again by itself (rule R22).
+// lostShards returns the shards that h was given, has lost, and cannot make again by itself (rule R22). While
+// the shards are first being made, a copy that still has the whole volume can, so it has lost none.
 func (d *draft) lostShards(h volume.Holder) uint32 {
-	r := d.vol.exactReport(h)
-	if r == nil {
-		return 0
+	if r := d.vol.exactReport(h); r != nil && (d.next.Coding.Stage != volume.CodingBegun || r.Whole == 0) {
+		return r.Shards.Lost & d.next.Coding.Shards(h.Copy)
 	}
-	if canMakeThemAgain := d.next.Coding.Stage == volume.CodingBegun && r.Whole > 0; canMakeThemAgain {
-		return 0
-	}
-	return r.Shards.Lost & d.next.Coding.Shards(h.Copy)
+	return 0
 }
 
 // holdersAndParts returns the holders, those in sync first, and the part of each: its shards, with a bit for each.
@@ -247,9 +241,9 @@ func (d *draft) setParts(holders []volume.Holder, parts []uint32) {
 	d.next.Coding = d.next.Coding.Of(d.next.InSync, d.next.Joining)
 }
 
-// dropRedundantHolder removes one holder from the entry if staying copies have confirmed all its shards, and the volume
-// survives enough losses without it. If that holder is the primary, this step only makes another copy the primary, and
-// a later step removes it. If no holder can go, single duplicate shards are dropped instead.
+// dropRedundantHolder removes at most one holder from the entry. Staying copies must have confirmed all shards of that
+// holder, and the volume must survive enough losses without it. A redundant primary is only replaced as the primary,
+// and is removed in a later round. If no holder can go, dropDuplicateShards runs instead.
 func (d *draft) dropRedundantHolder() {
 	holders, parts := d.holdersAndParts()
 	confirmed := d.confirmedParts(holders, parts)
@@ -264,29 +258,24 @@ func (d *draft) dropRedundantHolder() {
 		if hasUniqueShards || !d.survives(holders, partsAfter) {
 			continue
 		}
-		if h.Node != d.next.Primary {
-			d.addReason("%s", d.whyRedundant(h))
-			d.setParts(holders, partsAfter)
-			return
-		}
-		if d.isLeaving(d.vol, h) { // a leaving primary hands over by itself
+		successor, hasSuccessor := d.choosePrimary(d.next.InSync, h.Node)
+		switch {
+		case h.Node == d.next.Primary && (d.isLeaving(d.vol, h) || !hasSuccessor):
+			// if it is leaving, its node hands over first
 			continue
-		}
-		if successor, ok := d.choosePrimary(d.next.InSync, h.Node); ok {
+		case h.Node == d.next.Primary:
 			d.addReason("the primary on node %s is no longer needed; node %s is in sync", h.Node, successor.Node)
 			d.makePrimary(successor)
 			return
+		case d.partNeedsReplacement(h):
+			d.addReason("%s, and other nodes have its shards", d.whyShardsMove(h))
+		default:
+			d.addReason("node %s is no longer needed", h.Node)
 		}
+		d.setParts(holders, partsAfter)
+		return
 	}
 	d.dropDuplicateShards(holders, parts, confirmed)
-}
-
-// whyRedundant says why the holder h, whose shards other nodes have, leaves the entry.
-func (d *draft) whyRedundant(h volume.Holder) string {
-	if d.partNeedsReplacement(h) {
-		return d.whyShardsMove(h) + ", and other nodes have its shards"
-	}
-	return fmt.Sprintf("node %s is no longer needed", h.Node)
 }
 
 // confirmedParts returns for each holder the shards of its part that it reports; none if it must go.
@@ -311,42 +300,32 @@ func shardsOfOthers(parts []uint32, except int) (shards uint32) {
 
 // dropDuplicateShards leaves each shard that several copies have to only one of them, which completes the move of a
 // shard between holders. It changes nothing if a holder would be left empty, or too few losses survived. For each
-// holder, parts has the shards assigned to it, and confirmed those that it certainly has.
+// holder, parts has the shards assigned to it, and confirmed those that it certainly has. parts is modified.
 func (d *draft) dropDuplicateShards(holders []volume.Holder, parts, confirmed []uint32) {
-	surplus := d.surplusShards(holders, confirmed)
-	partsAfter := slices.Clone(parts)
-	var reasons []string
-	for i, h := range holders {
-		if dropped := surplus[i] & parts[i]; dropped != 0 && !d.partNeedsReplacement(h) {
-			partsAfter[i] &^= dropped
-			reasons = append(reasons, fmt.Sprintf("node %s drops the shards %v, which other nodes have",
-				h.Node, volume.ShardNumbers(dropped)))
-		}
-	}
-	leavesHolderEmpty := slices.Contains(partsAfter, 0) // removing a holder is up to dropRedundantHolder
-	if len(reasons) > 0 && !leavesHolderEmpty && d.survives(holders, partsAfter) {
-		d.reasons = append(d.reasons, reasons...)
-		d.setParts(holders, partsAfter)
-	}
-}
-
-// surplusShards returns for each holder the shards that it can leave to others. These are the duplicates that another
-// holder is to keep, and the shards that it has lost and another has. confirmed has what each holder certainly has.
-func (d *draft) surplusShards(holders []volume.Holder, confirmed []uint32) []uint32 {
-	resolved, indexInLayout := d.layoutOf(holders, confirmed)
-	resolved.resolveDuplicates(d.placementOfShards())
+	layout, indexInLayout := d.layoutOf(holders, confirmed)
+	layout.resolveDuplicates(d.placementOfShards())
 	var confirmedAnywhere uint32
 	for _, part := range confirmed {
 		confirmedAnywhere |= part
 	}
-	surplus := make([]uint32, len(holders))
+	var why []string
 	for i, h := range holders {
-		surplus[i] = d.lostShards(h) & confirmedAnywhere
+		surplus := d.lostShards(h) & confirmedAnywhere // it has lost them, and another holder has them now
 		if at := indexInLayout[i]; at >= 0 {
-			surplus[i] |= confirmed[i] &^ resolved.parts[at]
+			surplus |= confirmed[i] &^ layout.parts[at] // the resolved layout leaves them to another holder
+		}
+		surplus &= parts[i]
+		if surplus != 0 && !d.partNeedsReplacement(h) {
+			parts[i] &^= surplus
+			why = append(why, fmt.Sprintf("node %s drops the shards %v, which other nodes have",
+				h.Node, volume.ShardNumbers(surplus)))
 		}
 	}
-	return surplus
+	leavesHolderEmpty := slices.Contains(parts, 0) // removing a holder is up to dropRedundantHolder
+	if len(why) > 0 && !leavesHolderEmpty && d.survives(holders, parts) {
+		d.reasons = append(d.reasons, why...)
+		d.setParts(holders, parts)
+	}
 }
 
 func (d *draft) whyShardsMove(h volume.Holder) string {
@@ -383,67 +362,48 @@ func (d *draft) unassignedShards() uint32 {
 	return unassigned
 }
 
-// reassignShards plans at most one change that finds a new holder for shards. It begins with the shards that a holder
-// has lost or has to give up, because it is bad, is leaving, or has been down for long. Then come those that the entry
-// assigns to no holder. A volume that is being decoded needs neither, if it has enough copies to become whole.
+// reassignShards plans at most one change that gives a new holder to shards which no staying copy has. A copy stays
+// unless it is bad, is leaving, or has been down for long. Its shards then go to a new copy, or else to present
+// holders. Shards that a staying copy has lost go to present holders. A mere move whose target is gone is cancelled.
 func (d *draft) reassignShards() {
-	if isDecoding := d.next.Coding.Stage == volume.CodingPlain; isDecoding && d.hasEnoughCopiesToDecode() {
-		return
+	if d.next.Coding.Stage == volume.CodingPlain && d.chooseWholeCopies() != nil {
+		return // the volume is being decoded, and has enough copies for that
 	}
 	holders, parts := d.holdersAndParts()
 	retained := d.retainedShards()
+	// after the loop, those without any holder, as after a recovery of the masters
+	unassigned := d.next.Coding.All() &^ retained
 	for i, h := range holders {
-		d.reassignShardsOf(h, parts[i], retained)
+		switch unretained := parts[i] &^ retained; { // those of its shards that no staying copy has
+		case unretained == 0 && d.partNeedsReplacement(h) && !d.survivesWithout(h):
+			// Staying copies have all shards of h, but on too few nodes to survive a loss once h is gone.
+			d.addShardHolder(h, parts[i])
+		case unretained == 0: // all shards of h are safe
+		case d.merelyMoves(h):
+			isThis := func(l volume.Holder) bool { return l == h }
+			d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), isThis)
+			d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
+		case d.partNeedsReplacement(h):
+			d.addShardHolder(h, unretained)
+		default: // h stays, but has lost these shards
+			d.giveShardsToHolders(h, unretained)
+		}
+		unassigned &^= parts[i]
 		if d.hasChanged() {
 			return // the next change must be planned on the result of this one
 		}
 	}
-	d.assignShardsWithoutHolder(parts)
-}
-
-// hasEnoughCopiesToDecode reports whether enough copies can become whole, on nodes that the placement allows.
-func (d *draft) hasEnoughCopiesToDecode() bool { return d.chooseWholeCopies() != nil }
-
-// assignShardsWithoutHolder looks for a holder for the shards that are in none of the holders' parts. A recovery of the
-// masters can leave such shards.
-func (d *draft) assignShardsWithoutHolder(parts []uint32) {
-	withoutHolder := d.next.Coding.All()
-	for _, part := range parts {
-		withoutHolder &^= part
+	if unassigned != 0 {
+		d.addShardHolder(noHolder, unassigned)
 	}
-	if withoutHolder == 0 {
-		return
-	}
-	d.addShardHolder(noHolder, withoutHolder)
-	if !d.hasChanged() && bits.OnesCount32(withoutHolder) > 1 { // a single shard may find a place where all did not
-		d.addShardHolder(noHolder, lowestShard(withoutHolder))
-	}
-}
-
-// reassignShardsOf looks for a new holder for those shards of h that need one. part has the shards of h, and retained
-// the shards of all copies that stay.
-func (d *draft) reassignShardsOf(h volume.Holder, part, retained uint32) {
-	switch endangered := part &^ retained; {
-	case endangered == 0:
-		// Staying copies have all shards of h, but perhaps on too few nodes to survive a loss once h is gone.
-		if d.partNeedsReplacement(h) && !d.survivesWithout(h) {
-			d.addShardHolder(h, part)
-		}
-	case d.merelyMoves(h): // the copy that was to take them is gone, so the move is cancelled
-		isThis := func(leaving volume.Holder) bool { return leaving == h }
-		d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), isThis)
-		d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
-	case d.partNeedsReplacement(h):
-		d.addShardHolder(h, endangered)
-	default: // h stays, but has lost these shards
-		d.giveShardsToHolders(h, endangered)
+	if bits.OnesCount32(unassigned) > 1 && !d.hasChanged() { // no node may have them all
+		d.addShardHolder(noHolder, lowestShard(unassigned))
 	}
 }
 
 // merelyMoves reports whether h is leaving, and could as well stay.
 func (d *draft) merelyMoves(h volume.Holder) bool {
-	mustGo := d.beingDrained(d.vol, h) || d.isOverdue(h) || d.vol.isBad(h)
-	return slices.Contains(d.next.Leaving, h) && !mustGo
+	return slices.Contains(d.next.Leaving, h) && !d.beingDrained(d.vol, h) && !d.isOverdue(h) && !d.vol.isBad(h)
 }
 
 func (d *draft) survivesWithout(h volume.Holder) bool { return d.survives(d.partsWithout(h)) }
@@ -492,7 +452,7 @@ func (d *draft) addShardHolder(h volume.Holder, shards uint32) {
 	// A node fits only if the volume then survives the loss of any one holder. If h's other shards are also at
 	// a second holder, too many may depend on that one. A new node that takes all shards of h relieves it.
 	allOfH := shards | d.next.Coding.Shards(h.Copy)
-	if noneFits := target == nil && !busy; noneFits && allOfH != shards {
+	if target == nil && !busy && allOfH != shards {
 		target, busy = d.chooseNodeForShards(h, allOfH)
 		if target != nil {
 			shards = allOfH
@@ -534,61 +494,57 @@ func (d *draft) joinWithShards(target *candidate, h volume.Holder, shards uint32
 	d.addReason("%s", d.whyShardsMove(h))
 	d.addReason("a new copy joins on node %s with the shards %v", target.ID, volume.ShardNumbers(shards))
 	holders, parts := d.holdersAndParts()
-	d.setPartsAfterHandOver(holders, parts, h)
+	for i := range holders {
+		if holders[i] == h && d.canDropBadCopy(h) {
+			parts[i] = 0 // so setParts removes h from the entry
+		}
+	}
+	d.setParts(holders, parts)
 	d.addJoining(volume.Holder{Node: target.ID}, target, d.vol.bytesOfShards(shards))
 	d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: shards}) // for the new copy, which has no id yet
 }
 
-// chooseNodeForShards returns the node for a new copy that takes these shards in place of h; nil if there is none. busy
-// means that nodes fit, but all are at their limit of joining copies.
+// chooseNodeForShards returns the node for a new copy that takes these shards in place of h; nil if there is none. The
+// node must have no holder of the volume, other than an h that can be dropped. It must have room, and the volume must
+// survive enough losses with it. busy means that nodes fit, but all are at their limit of joining copies.
 func (d *draft) chooseNodeForShards(h volume.Holder, shards uint32) (best *candidate, busy bool) {
-	fitting := d.nodesForShards(h, shards)
-	if len(fitting) == 0 {
-		return nil, false
+	holders, parts := d.partsWithout(h)
+	shardLength := int64(0)
+	if r := d.vol.reportFrom(d.next.Primary); r != nil {
+		shardLength = r.Shards.Length
 	}
-	idle := slices.DeleteFunc(fitting, d.isBusy)
-	if len(idle) == 0 {
-		return nil, true
-	}
-	// The node of h comes first, unless h has failed there, as the next copy might.
+	// h's own node comes first, unless h has failed there, as the next copy might. Then comes the node with the fewest
+	// copies.
 	isFirstChoice := func(s *candidate) bool {
 		r := d.vol.reportFrom(s.ID)
-		hasFailedThere := r != nil && r.State == volume.CopyFailed
-		return s.ID == h.Node && !hasFailedThere
+		return s.ID == h.Node && (r == nil || r.State != volume.CopyFailed)
 	}
-	return slices.MinFunc(idle, func(a, b *candidate) int {
+	better := func(a, b *candidate) bool {
 		return cmp.Or(
 			trueFirst(isFirstChoice(a), isFirstChoice(b)),
 			cmp.Compare(a.copies, b.copies),
 			breakTie(d.next.Volume, a.ID, b.ID),
-		)
-	}), false
-}
-
-// nodesForShards lists the nodes on which a new copy could take these shards in place of h. Such a node keeps no other
-// copy of the volume, and has room. With it, the volume survives enough losses.
-func (d *draft) nodesForShards(h volume.Holder, shards uint32) (nodes []*candidate) {
-	holders, parts := d.partsWithout(h)
-	excludedNodes := d.reservedNodes() // a new copy there would displace a stray copy with useful shards
-	for _, holder := range holders {
-		if leavesAtOnce := holder == h && d.canDropBadCopy(h); !leavesAtOnce {
-			excludedNodes = append(excludedNodes, holder.Node)
-		}
+		) < 0
 	}
-	var shardBytes int64
-	if r := d.vol.reportFrom(d.next.Primary); r != nil {
-		shardBytes = r.Shards.Length * int64(bits.OnesCount32(shards))
-	}
+	reserved := d.reservedNodes()                 // a new copy there would displace a stray copy with useful shards
 	placedLater := d.unassignedShards() &^ shards // other shards without a holder, which a later step places
 	for _, s := range d.all {
-		if slices.Contains(excludedNodes, s.ID) || !d.mayHoldShards(s, &d.next) {
+		staysHere := func(o volume.Holder) bool { return o.Node == s.ID && !(o == h && d.canDropBadCopy(h)) }
+		taken := slices.ContainsFunc(holders, staysHere)
+		if taken || slices.Contains(reserved, s.ID) || !d.mayHoldShards(s, &d.next) {
 			continue
 		}
-		if d.fitsRebuild(s, shardBytes) && d.survivesWith(holders, parts, s, shards, placedLater) {
-			nodes = append(nodes, s)
+		size := shardLength * int64(bits.OnesCount32(shards))
+		if !d.fitsRebuild(s, size) || !d.survivesWith(holders, parts, s, shards, placedLater) {
+			continue
+		}
+		if d.isBusy(s) {
+			busy = true
+		} else if best == nil || better(s, best) {
+			best = s
 		}
 	}
-	return nodes
+	return best, busy && best == nil
 }
 
 // partsWithout returns the holders and the shards of each, as holdersAndParts does, but with no shards for h.
@@ -605,24 +561,21 @@ func (d *draft) partsWithout(h volume.Holder) (holders []volume.Holder, parts []
 func (d *draft) layoutOf(holders []volume.Holder, parts []uint32) (l *shardLayout, indexes []int) {
 	l = &shardLayout{data: d.next.Coding.Data, parity: d.next.Coding.Parity}
 	for i, h := range holders {
-		s, part := d.byID[h.Node], parts[i]&^d.lostShards(h)
-		if s == nil || part == 0 {
-			indexes = append(indexes, -1)
-			continue
+		indexes = append(indexes, -1)
+		if s, part := d.byID[h.Node], parts[i]&^d.lostShards(h); s != nil && part != 0 {
+			indexes[i] = len(l.nodes)
+			l.nodes = append(l.nodes, s)
+			l.parts = append(l.parts, part)
 		}
-		indexes = append(indexes, len(l.nodes))
-		l.nodes, l.parts = append(l.nodes, s), append(l.parts, part)
 	}
 	return l, indexes
 }
 
-// survivesWith reports whether the shards survive enough losses if the holders have these parts, and the node added has
-// addedShards. Each of the shards placedLater counts as if a further node, in a data center of its own, had it.
-func (d *draft) survivesWith(
-	holders []volume.Holder, parts []uint32, added *candidate, addedShards, placedLater uint32,
-) bool {
+// survivesWith reports whether the volume survives enough losses if the holders have these parts, and the node s has
+// these shards. Each of the shards placedLater counts as if a further node, in a data center of its own, had it.
+func (d *draft) survivesWith(holders []volume.Holder, parts []uint32, s *candidate, shards, placedLater uint32) bool {
 	l, _ := d.layoutOf(holders, parts)
-	l.nodes, l.parts = append(l.nodes, added), append(l.parts, addedShards)
+	l.nodes, l.parts = append(l.nodes, s), append(l.parts, shards)
 	for shard := range eachShard(placedLater) {
 		imagined, name := new(candidate), fmt.Sprint("for shard ", shard)
 		imagined.ID, imagined.DataCenter = volume.NodeID(name), name
@@ -652,47 +605,36 @@ func (d *draft) survives(holders []volume.Holder, parts []uint32) bool {
 // that the volume survives enough losses.
 func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 	holders, parts := d.holdersAndParts()
-	finalParts := make([]uint32, len(holders)) // the shards of each holder once all is done
-	for i, holder := range holders {
-		if givesUpAll := holder == h && d.partNeedsReplacement(h); !givesUpAll {
-			finalParts[i] = parts[i] &^ d.lostShards(holder)
+	final := slices.Clone(parts) // the shards of each holder once all is done
+	for i, o := range holders {
+		final[i] &^= d.lostShards(o)
+		if o == h && d.partNeedsReplacement(h) {
+			final[i] = 0
 		}
 	}
 	canTake := func(i int, bit uint32) bool {
-		everHad := parts[i] | d.lostShards(holders[i])
-		return everHad&bit == 0 && d.canTakeAnotherShard(holders[i])
+		o := holders[i]
+		neverHadIt := (parts[i]|d.lostShards(o))&bit == 0
+		return neverHadIt && !d.partNeedsReplacement(o) && d.isLive(o) && slices.Contains(d.next.InSync, o) &&
+			d.fitsRebuild(d.byID[o.Node], d.vol.shardLength())
 	}
 	for bit := range eachShard(shards) {
-		if placed := d.placeShard(holders, finalParts, bit, canTake); !placed { // it adds the shard to finalParts
+		if placed := d.placeShard(holders, final, bit, canTake); !placed { // it adds the shard to final
 			return
 		}
 	}
-	for i, holder := range holders {
-		if added := finalParts[i] &^ parts[i]; added != 0 {
-			d.byID[holder.Node].incoming += d.vol.bytesOfShards(added)
+	for i := range holders { // each keeps its old shards too, until the new holders have built theirs
+		if added := final[i] &^ parts[i]; added != 0 {
+			d.byID[holders[i].Node].incoming += d.vol.bytesOfShards(added)
 		}
-		parts[i] |= finalParts[i] // it keeps its old shards too, until the new holders have built theirs
+		parts[i] |= final[i]
+		if holders[i] == h && d.canDropBadCopy(h) {
+			parts[i] = 0 // so setParts removes h from the entry
+		}
 	}
 	d.addReason("%s", d.whyShardsMove(h))
 	d.addReason("other copies take over the shards")
-	d.setPartsAfterHandOver(holders, parts, h)
-}
-
-// setPartsAfterHandOver is setParts once other copies are to take over the shards of h. If h is bad and no longer
-// needed, it leaves the entry at once.
-func (d *draft) setPartsAfterHandOver(holders []volume.Holder, parts []uint32, h volume.Holder) {
-	for i, holder := range holders {
-		if holder == h && d.canDropBadCopy(h) {
-			parts[i] = 0
-		}
-	}
 	d.setParts(holders, parts)
-}
-
-// canTakeAnotherShard reports whether h stays, is live and in sync, and has the room for one more shard.
-func (d *draft) canTakeAnotherShard(h volume.Holder) bool {
-	isWell := !d.partNeedsReplacement(h) && d.isLive(h) && slices.Contains(d.next.InSync, h)
-	return isWell && d.fitsRebuild(d.byID[h.Node], d.vol.shardLength())
 }
 
 // placeShard adds one shard, given as a bit, to the part of a holder in final, such that the volume survives enough
@@ -714,22 +656,18 @@ func (d *draft) placeShard(holders []volume.Holder, final []uint32, bit uint32, 
 				if second == taker || !canTake(second, passed) {
 					continue
 				}
-				moveShard(final, passed, taker, second)
+				final[taker] &^= passed
+				final[second] |= passed
 				if d.survives(holders, final) {
 					return true
 				}
-				moveShard(final, passed, second, taker) // undo
+				final[taker] |= passed // undo
+				final[second] &^= passed
 			}
 		}
 		final[taker] &^= bit // undo
 	}
 	return false
-}
-
-// moveShard moves a shard, given as a bit, from one index of parts to another.
-func moveShard(parts []uint32, bit uint32, from, to int) {
-	parts[from] &^= bit
-	parts[to] |= bit
 }
 
 // fewestShardsFirst returns the indexes of parts, sorted by the number of shards in each.
@@ -765,9 +703,6 @@ func eachShard(shards uint32) iter.Seq[uint32] {
 func (p *planner) mayTakeShardsOf(s *candidate, vol *Volume, h volume.Holder) bool {
 	d := p.draftOf(vol)
 	holders, parts := d.partsWithout(h)
-	if volume.HasNode(holders, s.ID) || !p.mayHoldShards(s, vol.Entry) {
-		return false
-	}
-	const nonePlacedLater = 0
-	return d.survivesWith(holders, parts, s, vol.Entry.Coding.Shards(h.Copy), nonePlacedLater)
+	return !volume.HasNode(holders, s.ID) && p.mayHoldShards(s, vol.Entry) &&
+		d.survivesWith(holders, parts, s, vol.Entry.Coding.Shards(h.Copy), 0)
 }

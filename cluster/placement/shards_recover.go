@@ -19,18 +19,16 @@ func isSameEncoding(a, b volume.Shards) bool {
 
 // sameEncoding returns the first of copies, and the others with shards that were made from the same bytes as its own.
 // An entry names each node and each copy id once. So of two copies that share either, only the earlier one is returned.
-func sameEncoding(copies []reportedCopy) []reportedCopy {
-	first, matching := copies[0].report, []reportedCopy{copies[0]}
-	for _, c := range copies[1:] {
-		r := c.report
-		isOfSameBytes := r.Generation == first.Generation && isSameEncoding(r.Shards, first.Shards)
-		if r.Shards.Here == 0 || !isOfSameBytes {
-			continue
+func sameEncoding(copies []reportedCopy) (matching []reportedCopy) {
+	first := copies[0].report
+	for i, c := range copies {
+		s := c.report.Shards
+		sharesNodeOrID := func(o reportedCopy) bool {
+			return o.holder.Node == c.holder.Node || o.holder.Copy == c.holder.Copy
 		}
-		sharesNodeOrID := func(other reportedCopy) bool {
-			return other.holder.Node == c.holder.Node || other.holder.Copy == c.holder.Copy
-		}
-		if !slices.ContainsFunc(matching, sharesNodeOrID) {
+		twice := slices.ContainsFunc(matching, sharesNodeOrID)
+		matches := s.Here != 0 && isSameEncoding(s, first.Shards) && c.report.Generation == first.Generation
+		if i == 0 || matches && !twice {
 			matching = append(matching, c)
 		}
 	}
@@ -97,8 +95,7 @@ func (p *planner) planPromotedCoding(vol *Volume, next *volume.Entry, lead repor
 	}
 	copies := []reportedCopy{lead}
 	for _, h := range vol.Entry.Joining {
-		r := vol.exactReport(h)
-		if isUsable := r != nil && p.isAlive(h) && !vol.isBad(h); isUsable && h != lead.holder {
+		if r := vol.exactReport(h); h != lead.holder && r != nil && p.isAlive(h) && !vol.isBad(h) {
 			copies = append(copies, reportedCopy{h, r})
 		}
 	}

@@ -53,7 +53,7 @@ func (d *draft) finishDecoding() {
 		return
 	}
 	// Fewer whole copies than the placement wants will do if no other copy is in sync. A repair adds more later.
-	if othersAreInSync := len(whole) != len(e.InSync); othersAreInSync && len(whole) < d.next.Wholes() {
+	if len(whole) < d.next.Wholes() && len(whole) != len(e.InSync) {
 		return
 	}
 	if !volume.HasNode(whole, d.next.Primary) {
@@ -144,46 +144,24 @@ func (d *draft) replaceWholeCopies() {
 	if c.Stage != volume.CodingPlain {
 		return
 	}
-	newChoice := d.chooseWholeCopies()
-	if newChoice == nil {
-		return
-	}
-	if len(c.Whole) < d.next.Wholes() {
-		c.Whole = newChoice
+	if whole := d.chooseWholeCopies(); len(c.Whole) < d.next.Wholes() && whole != nil {
+		c.Whole = whole
 		d.addReason("a copy chosen to become whole is gone; another one replaces it")
 		return
 	}
-	h, found := d.findHopelessChoice()
-	if !found || slices.Equal(newChoice, c.Whole) {
-		return
-	}
-	// A copy that is given up is replaced in any case; one that failed to decode only if the new choice has the room.
-	if d.isGivenUp(h) || d.haveRoomToDecode(newChoice) {
-		c.Whole = newChoice
-		d.addReason("node %s cannot rebuild a whole copy; another node will", h.Node)
-	}
-}
-
-// findHopelessChoice returns the first copy that was chosen to become whole, and is given up or has failed to decode.
-func (d *draft) findHopelessChoice() (_ volume.Holder, found bool) {
 	for _, h := range d.nextHolders() {
-		isChosen := slices.Contains(d.next.Coding.Whole, h.Copy)
-		if !isChosen || d.canBecomeWhole(h) {
-			continue
+		givenUp := d.vol.isBad(h) || !d.isAlive(h) && d.partNeedsReplacement(h)
+		hopeless := givenUp || d.codingError(h) != ""
+		if !slices.Contains(c.Whole, h.Copy) || d.canBecomeWhole(h) || !hopeless {
+			continue // h was not chosen, or may still become whole
 		}
-		if d.isGivenUp(h) || d.codingError(h) != "" {
-			return h, true
+		whole := d.chooseWholeCopies()
+		if whole != nil && !slices.Equal(whole, c.Whole) && (givenUp || d.haveRoomToDecode(whole)) {
+			c.Whole = whole
+			d.addReason("node %s cannot rebuild a whole copy; another node will", h.Node)
 		}
+		return // the new choice covers all copies, so one attempt is enough
 	}
-	return volume.Holder{}, false
-}
-
-// isGivenUp reports whether h is bad, or is down and due for replacement.
-func (d *draft) isGivenUp(h volume.Holder) bool {
-	if d.isAlive(h) {
-		return d.vol.isBad(h)
-	}
-	return d.partNeedsReplacement(h)
 }
 
 // haveRoomToDecode reports whether each of these copies is whole already, or has the room to become whole. Otherwise a
@@ -192,8 +170,7 @@ func (d *draft) haveRoomToDecode(copies []volume.CopyID) bool {
 	neededBytes := 2 * d.next.Coding.End // a node demands room for the whole copy, and for its compaction
 	for _, h := range d.next.InSync {
 		r := d.vol.exactReport(h)
-		hasToDecode := slices.Contains(copies, h.Copy) && r != nil && r.Whole == 0
-		if !hasToDecode {
+		if !slices.Contains(copies, h.Copy) || r == nil || r.Whole > 0 {
 			continue
 		}
 		if disk, isKnown := d.diskOfCopy(d.vol, h); isKnown && roomAboveMinimum(disk) < neededBytes {
@@ -217,10 +194,7 @@ func (d *draft) canBecomeWhole(h volume.Holder) bool {
 	if !slices.Contains(d.next.InSync, h) || !d.isLive(h) || d.isLeaving(d.vol, h) {
 		return false
 	}
-	if d.codingError(h) == "" {
-		return true
-	}
-	return d.next.Coding.Stage == volume.CodingBegun && d.vol.exactReport(h).Whole > 0
+	return d.codingError(h) == "" || d.next.Coding.Stage == volume.CodingBegun && d.vol.exactReport(h).Whole > 0
 }
 
 // chooseWholeCopies chooses the copies that become whole when a volume leaves its shards; nil
@@ -244,26 +218,24 @@ func (d *draft) chooseWholeCopies() []volume.CopyID {
 // combination of the given ones that has the needed number, on nodes that the volume's placement allows; nil if there
 // is none. While the replication is being changed any nodes will do, because markMisplacedCopies moves them later.
 func (d *draft) firstFittingCopies(among []volume.Holder) []volume.Holder {
-	return d.completeChoice(nil, among)
-}
-
-// completeChoice extends chosen by copies of rest to a result for firstFittingCopies, by backtracking. It returns nil
-// if there is none.
-func (d *draft) completeChoice(chosen, rest []volume.Holder) []volume.Holder {
-	if len(chosen) == d.next.Wholes() {
-		return chosen
-	}
 	anyNodesWillDo := isChangingReplication(&d.next)
-	for i, h := range rest {
-		extended := append(slices.Clip(chosen), h)
-		if fits := anyNodesWillDo || d.fitsPlacement(d.next.Spec.Placement, volume.NodesOf(extended)); !fits {
-			continue
+	var choose func(chosen []volume.Holder, rest []volume.Holder) []volume.Holder
+	choose = func(chosen, rest []volume.Holder) []volume.Holder {
+		if len(chosen) == d.next.Wholes() {
+			return chosen
 		}
-		if complete := d.completeChoice(extended, rest[i+1:]); complete != nil {
-			return complete
+		for i, h := range rest {
+			with := append(slices.Clip(chosen), h)
+			if !anyNodesWillDo && !d.fitsPlacement(d.next.Spec.Placement, volume.NodesOf(with)) {
+				continue
+			}
+			if all := choose(with, rest[i+1:]); all != nil {
+				return all
+			}
 		}
+		return nil
 	}
-	return nil
+	return choose(nil, among)
 }
 
 // wholeCopyRank ranks a copy for chooseWholeCopies; higher is better. A copy that is still whole ranks above

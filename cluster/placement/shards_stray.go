@@ -48,13 +48,8 @@ func (d *draft) enoughShards(shards uint32) bool {
 
 // shardsNeeded reports whether the volume has too few shards without those of h.
 func (d *draft) shardsNeeded(h volume.Holder) bool {
-	r := d.vol.exactReport(h)
-	if r == nil {
-		return false
-	}
-	ofOthers := d.availableShards(h)
-	onlyOnH := d.vol.shardsInReport(r) &^ ofOthers
-	return onlyOnH != 0 && !d.enoughShards(ofOthers)
+	r, others := d.vol.exactReport(h), d.availableShards(h)
+	return r != nil && d.vol.shardsInReport(r)&^others != 0 && !d.enoughShards(others)
 }
 
 // healthyStrays lists the healthy copies of vol on alive nodes that the entry does not name there.
@@ -91,22 +86,16 @@ func (d *draft) wantedStrays() []reportedCopy {
 	if len(strays) == 0 || d.next.Coding.Stage == volume.CodingBegun {
 		return nil
 	}
-	covered := d.availableShards(noHolder) // the shards for which no stray is needed
-	if canWaitForHolders := d.enoughShards(covered) && !d.vol.hasUnrepairableShards(); canWaitForHolders {
-		covered = d.expectedShards()
-	}
-	addsNothing := func(c reportedCopy) bool { return c.report.Shards.Here&^covered == 0 }
-	return slices.DeleteFunc(strays, addsNothing)
-}
-
-// expectedShards returns the shards of the holders that are not bad, and are up or may come back.
-func (d *draft) expectedShards() (shards uint32) {
-	for _, h := range d.nextHolders() {
-		if !d.vol.isBad(h) && !d.isOverdue(h) {
-			shards |= d.next.Coding.Shards(h.Copy)
+	covered := d.availableShards(noHolder)                         // the shards for which no stray is needed
+	if d.enoughShards(covered) && !d.vol.hasUnrepairableShards() { // the volume can wait for holders that are briefly down
+		covered = 0
+		for _, h := range d.nextHolders() {
+			if !d.vol.isBad(h) && !d.isOverdue(h) {
+				covered |= d.next.Coding.Shards(h.Copy)
+			}
 		}
 	}
-	return shards
+	return slices.DeleteFunc(strays, func(c reportedCopy) bool { return c.report.Shards.Here&^covered == 0 })
 }
 
 // ShardsBesideAnotherCopy returns a stray copy with shards that vol lacks, on a node that holds another copy of vol. A
@@ -119,9 +108,7 @@ func ShardsBesideAnotherCopy(v View, vol *Volume) (found Stray, ok bool) {
 	d := &draft{planner: newPlanner(v, Settings{}), vol: vol, next: *vol.Entry}
 	shards := d.availableShards(noHolder)
 	for _, c := range d.strayShards() {
-		_, _, nodeHasAnother := vol.Entry.Holder(c.holder.Node)
-		addsShards := c.report.Shards.Here&^shards != 0
-		if nodeHasAnother && addsShards {
+		if _, _, hasAnother := vol.Entry.Holder(c.holder.Node); hasAnother && c.report.Shards.Here&^shards != 0 {
 			found, ok = Stray{Node: c.holder.Node, Report: c.report}, true
 			shards |= c.report.Shards.Here
 		}
@@ -171,12 +158,11 @@ func (d *draft) tryRejoin(copies []reportedCopy) bool {
 		trial.addReason("the missing shards %v were found on node %s",
 			volume.ShardNumbers(c.report.Shards.Here), c.holder.Node)
 	}
-	shardsWithoutHolder := d.next.Coding.Assigned() &^ next.Coding.Assigned()
-	if shardsWithoutHolder != 0 {
-		if target, _ := trial.chooseNodeForShards(noHolder, shardsWithoutHolder); target == nil {
+	if unassigned := d.next.Coding.Assigned() &^ next.Coding.Assigned(); unassigned != 0 { // those of displaced holders
+		if s, _ := trial.chooseNodeForShards(noHolder, unassigned); s == nil {
 			return false
 		}
-		trial.addShardHolder(noHolder, shardsWithoutHolder)
+		trial.addShardHolder(noHolder, unassigned)
 	}
 	d.next, d.reasons = trial.next, trial.reasons
 	return true
@@ -211,15 +197,10 @@ func (d *draft) entryWithStrays(copies []reportedCopy) (next volume.Entry, ok bo
 // canDisplace reports whether a stray copy may take the place of h in the entry. It may if h is down, or is
 // bad and its shards are not needed. It also may if h is a new copy that damaged shards keep from being built.
 func (d *draft) canDisplace(h volume.Holder) bool {
-	r := d.vol.exactReport(h)
-	isNewAndEmpty := r != nil && r.Epoch == 0 && r.Shards.Here == 0
-	switch {
-	case isNewAndEmpty && r.Unrepairable:
-		return true
-	case !d.isAlive(h):
+	if r := d.vol.exactReport(h); r != nil && r.Unrepairable && r.Epoch == 0 && r.Shards.Here == 0 {
 		return true
 	}
-	return d.vol.isBad(h) && !d.shardsNeeded(h)
+	return !d.isAlive(h) || d.vol.isBad(h) && !d.shardsNeeded(h)
 }
 
 // canRebuildShards reports whether the available shards of a volume suffice for that.

@@ -53,36 +53,28 @@ func (p *planner) shardsToRebuild(vol *Volume) (copies int, bytes int64) {
 	if d.next.Coding.Stage != volume.CodingDone {
 		return 0, 0
 	}
-	uncountedShards := d.missingShards()
+	missing := d.missingShards()
 	for _, h := range slices.Concat(d.next.Joining, d.next.InSync) { // a shard counts for its new holder, if it has one
-		part := d.next.Coding.Shards(h.Copy) & uncountedShards
-		isAwaited := slices.Contains(d.next.InSync, h) && p.isExpectedBack(h)
-		if part == 0 || isAwaited {
+		part := d.next.Coding.Shards(h.Copy) & missing
+		r := vol.exactReport(h)
+		awaited := slices.Contains(d.next.InSync, h) && p.isExpectedBack(h)
+		if part == 0 || awaited {
 			continue
 		}
 		copies++
-		bytes += d.bytesToBuild(h, part)
-		uncountedShards &^= part
+		lacking, arrived := part, int64(0)
+		if r != nil && !d.partNeedsReplacement(h) { // a copy has its shards some time before it is in sync
+			lacking, arrived = part&^r.Shards.Here, r.Receiving
+		}
+		bytes += max(vol.bytesOfShards(lacking)-arrived, 0)
+		missing &^= part // a shard counts only once
 	}
 	return copies, bytes
 }
 
-// bytesToBuild returns how many bytes of these shards of h have yet to be written. What h has of them counts only if
-// it stays.
-func (d *draft) bytesToBuild(h volume.Holder, shards uint32) int64 {
-	r := d.vol.exactReport(h)
-	if r == nil || d.partNeedsReplacement(h) {
-		return d.vol.bytesOfShards(shards)
-	}
-	return max(d.vol.bytesOfShards(shards&^r.Shards.Here)-r.Receiving, 0)
-}
-
 // isExpectedBack reports whether the node of h is down or has not reported, and does not count as lost.
 func (p *planner) isExpectedBack(h volume.Holder) bool {
-	if p.isAlive(h) {
-		return p.byID[h.Node].IsUnheard()
-	}
-	return !p.isOverdue(h)
+	return (!p.isAlive(h) || p.byID[h.Node].IsUnheard()) && !p.isOverdue(h)
 }
 
 // shardLength returns the bytes of one shard of vol: the most that any copy reports, or during the encoding at least
@@ -116,11 +108,21 @@ func (vol *Volume) expectedBytes(h volume.Holder) int64 {
 // whyShardsStuck says why shards that need another holder cannot get one; "" if they can.
 func (p *planner) whyShardsStuck(vol *Volume) string {
 	d := p.withoutCopyLimit().draftOf(vol)
-	needHolder := d.shardsThatNeedHolder()
-	if needHolder == 0 {
-		return d.whySpreadIsStuck()
+	needHolder := d.next.Coding.All() &^ d.retainedShards()
+	for _, h := range d.nextHolders() {
+		if d.partNeedsReplacement(h) && !d.survivesWithout(h) { // staying copies may have its shards, but on too few nodes
+			needHolder |= d.next.Coding.Shards(h.Copy)
+		}
 	}
-	if d.next.Coding.Stage == volume.CodingPlain { // the volume is leaving its shards anyway
+	if needHolder == 0 && isChangingReplication(vol.Entry) && !vol.isConverting() {
+		added, _ := d.planSpread()
+		if i := slices.IndexFunc(added, d.lacksRoomForShard); i >= 0 {
+			return fmt.Sprintf("node %s has no room for a shard, which replication %s needs there; "+
+				"whole copies take more room on fewer nodes: weedd code --undo %d",
+				added[i].ID, d.next.Spec.Placement, vol.Entry.Volume)
+		}
+	}
+	if needHolder == 0 || d.next.Coding.Stage == volume.CodingPlain {
 		return ""
 	}
 	d.reassignShards() // on a draft that is thrown away, to see whether a plan would find a holder
@@ -132,33 +134,6 @@ func (p *planner) whyShardsStuck(vol *Volume) string {
 		"or would have too many shards to survive a failure; "+
 		"replace what was lost, add a node, or, if there is room for whole copies, "+
 		"return to them with weedd code --undo %d", volume.ShardNumbers(needHolder), vol.Entry.Volume)
-}
-
-// shardsThatNeedHolder returns the shards that no staying copy has. It adds those of each copy that has to go, if the
-// staying copies have them on too few nodes to survive a loss.
-func (d *draft) shardsThatNeedHolder() uint32 {
-	shards := d.next.Coding.All() &^ d.retainedShards()
-	for _, h := range d.nextHolders() {
-		if d.partNeedsReplacement(h) && !d.survivesWithout(h) {
-			shards |= d.next.Coding.Shards(h.Copy)
-		}
-	}
-	return shards
-}
-
-// whySpreadIsStuck names a node that lacks the room for a shard, which a new replication needs there; "" for none.
-func (d *draft) whySpreadIsStuck() string {
-	if !isChangingReplication(&d.next) || d.vol.isConverting() {
-		return ""
-	}
-	added, _ := d.planSpread()
-	i := slices.IndexFunc(added, d.lacksRoomForShard)
-	if i < 0 {
-		return ""
-	}
-	return fmt.Sprintf("node %s has no room for a shard, which replication %s needs there; "+
-		"whole copies take more room on fewer nodes: weedd code --undo %d",
-		added[i].ID, d.next.Spec.Placement, d.next.Volume)
 }
 
 // hasTooFewShards reports whether vol is in shards, and the nodes that are alive have neither enough of them nor a
@@ -202,7 +177,7 @@ func (p *planner) shardWaitReasons(vol *Volume) (out []string) {
 			addf("node %s has been down for %v; after %v its shards are rebuilt, if another node can take them",
 				h.Node, p.awayFor(h).Round(time.Second), p.settings.RepairAfter)
 		case c.Stage == volume.CodingPlain:
-			if isChosen := slices.Contains(c.Whole, h.Copy); isChosen && !d.staysWhole(h) {
+			if slices.Contains(c.Whole, h.Copy) && !d.staysWhole(h) {
 				addf("node %s is rebuilding a whole copy", h.Node)
 			}
 		case assigned&^confirmed != 0:

@@ -106,8 +106,7 @@ func (c *candidates) copiesOnTightDisks(v View) map[string][]storedCopy {
 	for _, s := range c.all {
 		for _, d := range s.Disks {
 			isWritable := d.AllB > 0 && d.Fenced == "" // and its size is known
-			mayBeShort := isWritable && d.FreeB < shortFactor*maxCompaction
-			if d.Full || mayBeShort {
+			if d.Full || isWritable && d.FreeB < shortFactor*maxCompaction {
 				fileSystem := fileSystemOf(s.ID, d)
 				copies[fileSystem] = nil // it is listed even if it has no copies
 				fileSystemAt[Location{Node: s.ID, Dir: d.Dir}] = fileSystem
@@ -161,8 +160,7 @@ func CompactableForRoom(v View, shortages []Shortage) []Volume {
 	wanted, listed := View{Nodes: v.Nodes, Strays: v.Strays}, map[volume.ID]bool{}
 	for _, s := range shortages {
 		for _, g := range s.Garbage {
-			id, hasRoomToCompact := g.Volume.Entry.Volume, g.Lacks == 0
-			if hasRoomToCompact && !listed[id] {
+			if id := g.Volume.Entry.Volume; g.Lacks == 0 && !listed[id] { // no disk lacks room for the compaction
 				listed[id] = true
 				wanted.Volumes = append(wanted.Volumes, *g.Volume)
 			}

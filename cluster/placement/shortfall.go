@@ -79,7 +79,7 @@ func shortfall(v View, l loss) (withoutRoom, withoutNode int64) {
 		holderNodes := slices.DeleteFunc(volume.NodesOf(slices.Concat(e.InSync, e.Joining)), l.hits)
 		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, e), minimalUploads) }
 		for _, h := range lostCopies {
-			if hasEnoughCopies := e.Coding == nil && len(holderNodes) >= e.Copies(); hasEnoughCopies {
+			if e.Coding == nil && len(holderNodes) >= e.Copies() { // it has enough copies
 				break
 			}
 			heirs, size := p.heirsOf(vol, holderNodes, l), vol.expectedBytes(h)
@@ -110,20 +110,14 @@ func (vol *Volume) lacksHolders() bool {
 func (p *planner) heirsOf(vol *Volume, others []volume.NodeID, l loss) (heirs []*candidate) {
 	e := vol.Entry
 	holdersMayTakeMore := e.Coding != nil && len(others) >= vol.NodesNeeded()
-	mayInherit := func(s *candidate) bool {
-		isLost := l.hits(s.ID) && l.dir == ""
-		switch {
-		case isLost || !s.acceptsCopies():
-			return false
-		case slices.Contains(others, s.ID):
-			return holdersMayTakeMore
-		case e.Coding != nil:
-			return true
-		}
-		return p.fitsPlacement(e.Spec.Placement, append(slices.Clip(others), s.ID))
-	}
 	for _, s := range p.all {
-		if mayInherit(s) {
+		switch {
+		case !s.acceptsCopies() || l.hits(s.ID) && l.dir == "":
+		case slices.Contains(others, s.ID):
+			if holdersMayTakeMore {
+				heirs = append(heirs, s)
+			}
+		case e.Coding != nil || p.fitsPlacement(e.Spec.Placement, append(slices.Clip(others), s.ID)):
 			heirs = append(heirs, s)
 		}
 	}

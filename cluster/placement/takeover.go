@@ -113,12 +113,18 @@ func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume
 	if why != "" {
 		return t, takeoverObstacle{waitsFor: why}
 	}
-	if why := whyNotTakenOver(id, best, others); why != "" {
+	if id > catalog.MaxAdoptedID {
+		why := fmt.Sprintf("volume numbers above %d cannot be taken over", catalog.MaxAdoptedID)
 		return t, takeoverObstacle{leftBecause: why}
 	}
 	newest, copies := best.report, append([]reportedCopy{best}, others...)
 	nodesWithCopy := map[volume.NodeID]bool{}
 	for _, c := range copies {
+		if what := mergeConflict(newest, c.report); what != "" {
+			why := fmt.Sprintf("the copies on node %s and node %s differ in their %s, so they come from two clusters",
+				best.holder.Node, c.holder.Node, what)
+			return t, takeoverObstacle{leftBecause: why}
+		}
 		nodesWithCopy[c.holder.Node] = true
 		t.MaxKey = max(t.MaxKey, c.report.MaxKey)
 	}
@@ -126,33 +132,19 @@ func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume
 	step, _ := p.reconcileUnsure(vol) // it has a change, since newestCopy has found a copy
 	t.Entry, t.Report = step.Change.Next, newest
 	t.Entry.Epoch, t.Entry.Unsure = step.Change.Sure, false // Sure is the newest epoch of any copy
-	missing, whatWasFound := missingCopies(newest.Spec.Placement, len(nodesWithCopy))
+	missing, found := missingCopies(newest.Spec.Placement, len(nodesWithCopy))
 	if t.Entry.Coding != nil { // then the holders of shards count, not the copies
 		matching := sameEncoding(copies)
-		missing, whatWasFound = missingHolders(matching)
+		missing, found = missingHolders(matching)
 		if lostHosts > 0 && !newest.Shards.Enough(shardsOf(matching)) {
-			return t, takeoverObstacle{leftBecause: fmt.Sprintf("%s, and reading needs %d", whatWasFound, newest.Shards.Data)}
+			return t, takeoverObstacle{leftBecause: fmt.Sprintf("%s, and reading needs %d", found, newest.Shards.Data)}
 		}
 	}
 	t.Short = missing > 0
 	if missing > lostHosts {
-		return t, takeoverObstacle{waitsFor: whatWasFound}
+		return t, takeoverObstacle{waitsFor: found}
 	}
 	return t, takeoverObstacle{}
-}
-
-// whyNotTakenOver says why the newest copy and the others can never become the volume id; "" if they can.
-func whyNotTakenOver(id volume.ID, newest reportedCopy, others []reportedCopy) string {
-	if id > catalog.MaxAdoptedID {
-		return fmt.Sprintf("volume numbers above %d cannot be taken over", catalog.MaxAdoptedID)
-	}
-	for _, c := range others {
-		if what := mergeConflict(newest.report, c.report); what != "" {
-			return fmt.Sprintf("the copies on node %s and node %s differ in their %s, so they come from two clusters",
-				newest.holder.Node, c.holder.Node, what)
-		}
-	}
-	return ""
 }
 
 // fillFromReport gives the empty entry of a takeover what the newest copy knows of its volume.

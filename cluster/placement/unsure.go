@@ -26,9 +26,7 @@ func (p *planner) unreportedNodes(v View) (out []volume.NodeID) {
 		}
 	}
 	for id := range named {
-		s := p.byID[id]
-		hasReportedAll := s != nil && s.Reported && s.allDirsUsable()
-		if !hasReportedAll && !slices.Contains(v.Waived, id) {
+		if s := p.byID[id]; (s == nil || !s.Reported || !s.allDirsUsable()) && !slices.Contains(v.Waived, id) {
 			out = append(out, id)
 		}
 	}
@@ -178,17 +176,21 @@ func (p *planner) awaitedCopies(all []reportedCopy) []reportedCopy {
 // canBeRevived reports whether c has failed, and its node takes it into use again once it is in sync (rule R5).
 func (p *planner) canBeRevived(c reportedCopy) bool {
 	r := c.report
-	hasFailed := r.State == volume.CopyFailed && !r.Frozen
-	hasPlainFiles := r.Size > 0 && r.Shards.Data == 0
-	return hasFailed && hasPlainFiles && p.isAlive(c.holder)
+	return r.State == volume.CopyFailed && r.Size > 0 && !r.Frozen && r.Shards.Data == 0 && p.isAlive(c.holder)
 }
 
 // newestCopy returns the copy that vol should continue with after a recovery of the masters, and its other copies,
 // newest first. That is the longest copy of the newest epoch, unless an older one outranks it. If no choice is safe
 // yet, only why is set, and says what is waited for. All results are empty for a new volume that has no copy.
 func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedCopy, why string) {
-	if why := p.whyReportsAreAwaited(); why != "" {
-		return best, nil, why
+	if len(p.unreported) > 0 {
+		return best, nil, fmt.Sprintf("the masters may not know which copies are the newest, "+
+			"so they wait until every node has reported all its disks; "+
+			"still missing: %s (weedd recover --without declares a node permanently lost)", describeNodes(p.unreported))
+	}
+	if len(p.awaited) > 0 {
+		return best, nil, fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it",
+			p.awaited[0])
 	}
 	all := p.copiesNewestFirst(vol)
 	if awaited := p.awaitedCopies(all); len(awaited) > 0 {
@@ -196,55 +198,29 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 		return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one",
 			c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
 	}
-	if len(all) == 0 {
-		if hadNoFiles := vol.Entry.State == volume.StateNew && !vol.Entry.Adopted(); hadNoFiles {
-			return best, nil, ""
-		}
-		return best, nil, "no node has a copy of it (if all copies are permanently lost, weedd forget deletes the volume)"
-	}
-	chosen := vol.indexOfBestCopy(all)
+	// A copy of an older generation cannot lead, even if a lost decision, such as a restore, has made it the newest.
+	chosen := slices.IndexFunc(all, func(c reportedCopy) bool { return c.report.Generation >= vol.Entry.Generation })
 	if chosen < 0 {
+		chosen = slices.IndexFunc(all, vol.awaitsSwitch)
+	}
+	switch {
+	case len(all) == 0 && vol.Entry.State == volume.StateNew && !vol.Entry.Adopted():
+		return best, nil, ""
+	case len(all) == 0:
+		return best, nil, "no node has a copy of it (if all copies are permanently lost, weedd forget deletes the volume)"
+	case chosen < 0: // all have missed a compaction
 		return best, nil, fmt.Sprintf("even the newest copy, on node %s, has missed a compaction: "+
 			"it is at generation %d, but the volume is at %d",
 			all[0].holder.Node, all[0].report.Generation, vol.Entry.Generation)
 	}
-	best = all[chosen]
-	return best, slices.Delete(all, chosen, chosen+1), ""
-}
-
-// whyReportsAreAwaited says for which nodes' reports all unsure volumes wait; "" if for none.
-func (p *planner) whyReportsAreAwaited() string {
-	if len(p.unreported) > 0 {
-		return fmt.Sprintf("the masters may not know which copies are the newest, "+
-			"so they wait until every node has reported all its disks; "+
-			"still missing: %s (weedd recover --without declares a node permanently lost)", describeNodes(p.unreported))
-	}
-	if len(p.awaited) > 0 {
-		return fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it", p.awaited[0])
-	}
-	return ""
-}
-
-// indexOfBestCopy returns the index of the copy that an unsure volume should continue with. That is the newest copy
-// that has missed no compaction, or else the newest that is about to switch to the compacted files; -1 if there is
-// neither. But a longer copy that the entry names may win against it, see outranks.
-func (vol *Volume) indexOfBestCopy(newestFirst []reportedCopy) int {
-	// A copy of an older generation cannot lead, even if a lost decision, such as a restore, has made it the newest.
-	hasPresentFiles := func(c reportedCopy) bool { return c.report.Generation >= vol.Entry.Generation }
-	best := slices.IndexFunc(newestFirst, hasPresentFiles)
-	if best < 0 {
-		best = slices.IndexFunc(newestFirst, vol.awaitsSwitch)
-	}
-	if best < 0 {
-		return -1
-	}
-	for i, c := range newestFirst {
-		_, isNamed := vol.Entry.Names(c.holder) // a copy that the entry does not name may be of another cluster
-		if isNamed && outranks(c.report, newestFirst[best].report) {
-			best = i
+	for i, c := range all {
+		if _, named := vol.Entry.Names(c.holder); named && outranks(c.report, all[chosen].report) {
+			// a copy that the entry does not name may be of another cluster
+			chosen = i
 		}
 	}
-	return best
+	best = all[chosen]
+	return best, slices.Delete(all, chosen, chosen+1), ""
 }
 
 // nodeToPromote returns the node with the newest copy of an unsure volume, if that copy was not in sync and no copy in
@@ -299,11 +275,9 @@ func outranks(older, newer *volume.CopyReport) bool {
 	if !isLonger || isOverruled {
 		return false
 	}
-	if onlyShards := !hasPrefix(older); onlyShards {
-		newerHasSameShards := !hasPrefix(newer) && isSameEncoding(older.Shards, newer.Shards)
-		if !newerHasSameShards { // the other shards of older's encoding may be gone
-			return false
-		}
+	onlyShards := !hasPrefix(older)
+	if onlyShards && (hasPrefix(newer) || !isSameEncoding(older.Shards, newer.Shards)) {
+		return false // the other shards of older's encoding may be gone
 	}
 	switch olderWroteIn, newerWroteIn := epochOfLastRecord(older), epochOfLastRecord(newer); {
 	case olderWroteIn == newerWroteIn: // older continues the log of newer
@@ -335,68 +309,46 @@ type UnsureStatus struct {
 // cover all waiting volumes.
 func UnsureVolumes(v View, settings Settings) (status UnsureStatus) {
 	p := newPlanner(v, settings)
-	var waiting []unsureWait
+	var allBlockers []volume.NodeID
+	var forget []volume.ID
+	var firstWaiting volume.ID
+	var firstWaitsForNodes, firstHasNoCopy bool
 	for vol := range v.eachVolume {
 		if !vol.Entry.Unsure {
 			continue
 		}
 		status.Count++
-		if _, _, why := p.copyToContinue(vol); why != "" {
-			waiting = append(waiting, p.unsureWaitOf(vol, why))
+		_, _, why := p.copyToContinue(vol)
+		if why == "" {
+			continue
+		}
+		copies := p.copiesNewestFirst(vol)
+		blockers := p.nodesWaitedFor(copies)
+		forgettable := len(blockers) == 0 && p.whyNotForgettable(vol) == ""
+		if status.Why == "" {
+			firstWaiting, status.Why, status.IncompleteOn = vol.Entry.Volume, why, p.nodeToPromote(vol)
+			firstWaitsForNodes = len(blockers) > 0
+			firstHasNoCopy = forgettable || len(copies) == 0
+		}
+		allBlockers = append(allBlockers, blockers...)
+		if forgettable {
+			forget = append(forget, vol.Entry.Volume)
 		}
 	}
-	if len(waiting) == 0 {
-		return status
-	}
-	first := waiting[0]
-	status.Why, status.IncompleteOn = first.why, p.nodeToPromote(first.vol)
 	switch {
 	case len(p.awaited) > 0 && len(p.unreported) == 0:
 		// no remedy: a node that is up is about to report, which may change everything
 	case status.IncompleteOn != "":
-		status.Incomplete = first.vol.Entry.Volume
-	case len(first.nodes) > 0:
-		status.Without = nodesOfWaits(waiting)
-	case first.isForgettable || first.hasNoCopy:
-		status.Forget = forgettableVolumes(waiting)
+		status.Incomplete = firstWaiting
+	case firstWaitsForNodes:
+		slices.Sort(allBlockers)
+		status.Without = slices.Compact(allBlockers)
+	case firstHasNoCopy:
+		status.Forget = forget
 	default:
-		status.Behind = first.vol.Entry.Volume
+		status.Behind = firstWaiting
 	}
 	return status
-}
-
-// unsureWait describes one unsure volume that waits.
-type unsureWait struct {
-	vol           *Volume
-	why           string
-	nodes         []volume.NodeID // that it waits for
-	hasNoCopy     bool
-	isForgettable bool // it waits for no node, and Forget accepts it
-}
-
-func (p *planner) unsureWaitOf(vol *Volume, why string) unsureWait {
-	copies := p.copiesNewestFirst(vol)
-	w := unsureWait{vol: vol, why: why, nodes: p.nodesWaitedFor(copies), hasNoCopy: len(copies) == 0}
-	w.isForgettable = len(w.nodes) == 0 && p.whyNotForgettable(vol) == ""
-	return w
-}
-
-// nodesOfWaits lists the nodes that any of the volumes waits for, sorted and each once.
-func nodesOfWaits(waiting []unsureWait) (nodes []volume.NodeID) {
-	for _, w := range waiting {
-		nodes = append(nodes, w.nodes...)
-	}
-	slices.Sort(nodes)
-	return slices.Compact(nodes)
-}
-
-func forgettableVolumes(waiting []unsureWait) (ids []volume.ID) {
-	for _, w := range waiting {
-		if w.isForgettable {
-			ids = append(ids, w.vol.Entry.Volume)
-		}
-	}
-	return ids
 }
 
 // nodesWaitedFor lists the nodes that an unsure volume with these copies waits for, some perhaps twice.

@@ -37,27 +37,22 @@ func NewProspect(v View, settings Settings, code CodeSettings) Prospect {
 		if p.freesGarbage(vol, code) {
 			freedShare = vol.GarbageShare()
 		}
-		out.addVolume(vol, freedShare)
+		goesIntoShards := vol.isBoundForShards(code)
+		if goesIntoShards {
+			out.toBeCoded += int64((1 - freedShare) * float64(vol.size()))
+		}
+		for _, held := range vol.Copies {
+			at := Location{Node: held.Node, Dir: held.Report.Dir}
+			freed := int64(freedShare * float64(held.Report.OnDisk()))
+			if freed > 0 {
+				out.Freeable[at] += freed
+			}
+			if goesIntoShards {
+				out.sheddable[at] -= freed // these bytes must not count twice
+			}
+		}
 	}
 	return out
-}
-
-// addVolume counts a volume of which a compaction would free that share.
-func (pr *Prospect) addVolume(vol *Volume, freedShare float64) {
-	goesIntoShards := vol.isBoundForShards(pr.code)
-	if goesIntoShards {
-		pr.toBeCoded += int64((1 - freedShare) * float64(vol.size()))
-	}
-	for _, held := range vol.Copies {
-		at := Location{Node: held.Node, Dir: held.Report.Dir}
-		freed := int64(freedShare * float64(held.Report.OnDisk()))
-		if freed > 0 {
-			pr.Freeable[at] += freed
-		}
-		if goesIntoShards {
-			pr.sheddable[at] -= freed // these bytes must not count twice
-		}
-	}
 }
 
 // freesGarbage reports whether vol would be compacted if the store were full.
@@ -87,51 +82,39 @@ type Usable struct {
 	Even int64
 }
 
-// Usable returns how many bytes of uploads with this spec fit on these disks of the nodes, once compactions and shards
-// have freed what they can. Each disk keeps its minimum free, and the room to compact a full volume.
+// Usable returns how many bytes of uploads of spec fit on the disks, counting the room that compactions and shards
+// will free. Each disk keeps its minimum free, and the room to compact a full volume.
 func (pr Prospect) Usable(disks map[volume.NodeID][]SharedDisk, spec volume.Spec) (u Usable) {
 	copies := spec.Placement.Copies()
-	fullVolumeBytes := pr.fullVolume(disks, copies)
+	fullVolume := pr.fullVolume(disks, copies)
 	var rooms, roomsAfterShedding []int64
-	canShed := true // shedding needs file systems that support holes
+	allHaveHoles := true // shedding needs file systems that support holes
 	for node, dirs := range disks {
-		room, afterShedding := pr.roomOfNode(node, dirs, fullVolumeBytes)
-		rooms, roomsAfterShedding = append(rooms, room), append(roomsAfterShedding, afterShedding)
-		if slices.ContainsFunc(dirs, func(d SharedDisk) bool { return d.NoHoles }) {
-			canShed = false
+		room, afterShedding := int64(0), -pr.incoming[node]
+		for _, d := range dirs {
+			at := Location{Node: node, Dir: d.Dir}
+			forCompaction := max(int64(d.KeptB), min(fullVolume, int64(d.AllB/4)))
+			spare := pr.Freeable[at] + (int64(d.FreeB)-int64(d.MinFreeB)-forCompaction)/d.Sharers
+			allHaveHoles = allHaveHoles && !d.NoHoles
+			room += max(spare, 0)
+			afterShedding += max(spare+pr.sheddable[at], 0)
 		}
+		rooms, roomsAfterShedding = append(rooms, room), append(roomsAfterShedding, max(afterShedding, 0))
 	}
 	const usualWidth = 6 // the nodes for 4+2 shards
-	evenNodes := max(min(len(rooms), usualWidth), 1)
-	u.Bytes = evenShare(rooms, copies)
-	u.Even = int64(evenNodes) * evenShare(rooms, evenNodes)
-	if goesIntoShards := pr.code.appliesTo(spec.Collection) && savesByShards(spec) && canShed; !goesIntoShards {
+	width := max(min(len(rooms), usualWidth), 1)
+	u.Bytes, u.Even = evenShare(rooms, copies), int64(width)*evenShare(rooms, width)
+	if !pr.code.appliesTo(spec.Collection) || !savesByShards(spec) || !allHaveHoles {
 		return u
 	}
-	bytesInShards, widest := pr.code.fillWithShards(roomsAfterShedding, spec.Placement, fullVolumeBytes)
-	if hasScheme := widest.data > 0; hasScheme {
-		bytesInCopies := evenShare(roomsAfterShedding, copies) // in the room that the shards have left
+	inShards, widest := pr.code.fillWithShards(roomsAfterShedding, spec.Placement, fullVolume)
+	if widest.data > 0 {
+		inCopies := evenShare(roomsAfterShedding, copies) // in the room that the shards have left
 		// The rooms count the whole copies as shed, so the files in these need a part of the room again.
-		u.Bytes = max(u.Bytes, bytesInShards+bytesInCopies-pr.toBeCoded)
+		u.Bytes = max(u.Bytes, inShards+inCopies-pr.toBeCoded)
 		u.Data, u.Parity = widest.data, widest.parity
 	}
 	return u
-}
-
-// roomOfNode returns the room in the directories of a node once compactions have freed what they can. afterShedding
-// adds the whole copies that shards will replace, and leaves out the bytes that are on their way.
-func (pr Prospect) roomOfNode(
-	node volume.NodeID, dirs []SharedDisk, fullVolumeBytes int64,
-) (room, afterShedding int64) {
-	for _, d := range dirs {
-		at := Location{Node: node, Dir: d.Dir}
-		forCompaction := max(int64(d.KeptB), min(fullVolumeBytes, int64(d.AllB/4)))
-		onFileSystem := int64(d.FreeB) - int64(d.MinFreeB) - forCompaction
-		spare := pr.Freeable[at] + onFileSystem/d.Sharers
-		room += max(spare, 0)
-		afterShedding += max(spare+pr.sheddable[at], 0)
-	}
-	return room, max(afterShedding-pr.incoming[node], 0)
 }
 
 // fullVolume returns the size of the largest volume that the disks allow with so many copies.
@@ -159,10 +142,9 @@ func (c CodeSettings) fillWithShards(
 ) (fileBytes int64, widest shardLayout) {
 	for _, scheme := range c.shardSchemes() {
 		shardCount, minNodes := scheme.data+scheme.parity, scheme.nodesNeeded(p)
-		canSurviveLosses := minNodes <= shardCount // otherwise no number of nodes will do
-		hasEnoughNodes := minNodes <= len(rooms)
+		hasEnoughNodes := minNodes <= min(shardCount, len(rooms)) // each node needs a shard
 		isSmallerThanCopies := shardCount < scheme.data*p.Copies()
-		if !canSurviveLosses || !hasEnoughNodes || !isSmallerThanCopies {
+		if !hasEnoughNodes || !isSmallerThanCopies {
 			continue
 		}
 		if widest.data == 0 {
@@ -184,8 +166,7 @@ func (c CodeSettings) fillWithShards(
 func (l shardLayout) withoutPadding(bytes, volumeSize int64) int64 {
 	block := l.shardLength(1)
 	padding := float64(block) / 2 * float64(l.data)
-	paddedSize := float64(volumeSize) + padding
-	return int64(float64(bytes) * float64(volumeSize) / paddedSize)
+	return int64(float64(bytes) * float64(volumeSize) / (float64(volumeSize) + padding))
 }
 
 // takeShards finds the greatest length at which so many shards fit into the rooms of the nodes, with at most onOneNode
@@ -193,9 +174,7 @@ func (l shardLayout) withoutPadding(bytes, volumeSize int64) int64 {
 func takeShards(rooms []int64, shards, onOneNode int) (length int64) {
 	var places []int64 // each room is split into onOneNode equal places, for one shard each
 	for _, room := range rooms {
-		for range onOneNode {
-			places = append(places, room/int64(onOneNode))
-		}
+		places = append(places, slices.Repeat([]int64{room / int64(onOneNode)}, onOneNode)...)
 	}
 	length = evenShare(places, shards)
 	for i := range rooms {

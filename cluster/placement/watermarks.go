@@ -37,22 +37,15 @@ func (s *candidate) hasSpareSpace(disk volume.DiskType) bool {
 
 // hasCopyAbove reports whether vol has a copy in sync on a disk of which more than share is in use.
 func (c *candidates) hasCopyAbove(vol *Volume, share float64) bool {
-	for _, h := range vol.Entry.InSync {
+	return slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool {
 		s, r := c.byID[h.Node], vol.reportFrom(h.Node)
-		if s == nil || r == nil {
-			continue
-		}
-		for _, d := range s.Disks {
-			if d.Dir == r.Dir && usedAbove(d, share) {
-				return true
-			}
-		}
-	}
-	return false
+		isItsDirAbove := func(d volume.DiskReport) bool { return d.Dir == r.Dir && usedAbove(d, share) }
+		return s != nil && r != nil && slices.ContainsFunc(s.Disks, isItsDirAbove)
+	})
 }
 
-// specsWithSpace says for each spec whether it has an open volume with all its copies, on disks that are filled no
-// further than lowWatermark. It returns nil if no disk is fuller than that, since no volume need be closed then.
+// specsWithSpace maps a spec to true if one of its open volumes has all its copies, and none on a disk filled above
+// lowWatermark. If no disk at all is that full, no volume need be closed, and the result is nil.
 func (c *candidates) specsWithSpace(v View) map[volume.Spec]bool {
 	hasNearlyFullDisk := func(s *candidate) bool {
 		return slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return usedAbove(d, lowWatermark) })
