@@ -54,9 +54,16 @@ func (m *Import) keysOf(b *Bucket) (keys []string) {
 
 // takeNamed starts the work for the keys that the operator has named, and that the listing has left out.
 func (m *merge) takeNamed(ctx context.Context) error {
-	unlisted := slices.Sorted(maps.Keys(m.named))
-	for keys := range slices.Chunk(unlisted, metadata.MaxPage) {
-		for _, v := range m.versionsOfKeys(ctx, keys) {
+	for keys := range slices.Chunk(slices.Sorted(maps.Keys(m.named)), metadata.MaxPage) {
+		histories := make([][]*version, len(keys))
+		for i, key := range keys {
+			m.start(ctx, &metadata.Object{Key: key}, func() (err error) {
+				histories[i], err = m.historyOf(ctx, key)
+				return err
+			})
+		}
+		m.pending.Wait()
+		for _, v := range slices.Concat(histories...) {
 			if err := m.take(ctx, v); err != nil {
 				return err
 			}
@@ -65,31 +72,15 @@ func (m *merge) takeNamed(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// versionsOfKeys has the workers ask the source for each key, and waits for them. It returns the versions in the order
-// of the keys.
-func (r *run) versionsOfKeys(ctx context.Context, keys []string) []*version {
-	histories := make([][]*version, len(keys))
-	for i, key := range keys {
-		r.start(ctx, &metadata.Object{Key: key}, func() (err error) {
-			histories[i], err = r.historyOf(ctx, key)
-			return err
-		})
-	}
-	r.pending.Wait()
-	return slices.Concat(histories...)
-}
-
 // historyOf returns the versions of a key, from a listing with that key as its prefix. If even this listing hides the
 // key, historyOf returns only the current version.
 func (r *run) historyOf(ctx context.Context, key string) (history []*version, _ error) {
-	hasOtherKey := func(v *version) bool { return v.Key != key }
-	listed := r.Source.list(r.Versioned, key)
-	for listed.mayHaveMoreOf(key) {
-		versions, err := listed.next(ctx)
+	for l := r.Source.list(r.Versioned, key); l.mayHaveMoreOf(key); {
+		versions, err := l.next(ctx)
 		if err != nil {
 			return nil, err
 		}
-		history = append(history, slices.DeleteFunc(versions, hasOtherKey)...)
+		history = append(history, slices.DeleteFunc(versions, func(v *version) bool { return v.Key != key })...)
 	}
 	if len(history) > 0 {
 		return history, nil
@@ -105,43 +96,26 @@ func (r *run) historyOfHidden(ctx context.Context, key string) ([]*version, erro
 	if err != nil {
 		return nil, err
 	}
-	current, exists, err := r.Source.entryOfCurrent(ctx, key, stored)
+	current, header, err := r.Source.current(ctx, http.MethodHead, key)
 	if err != nil {
 		return nil, err
 	}
-	if !exists {
+	e := entry{Key: key, VersionID: header.Get("X-Amz-Version-Id")}
+	switch {
+	case current != nil:
+		e.ETag, e.Size, e.LastModified = current.ETag, current.Size, current.Modified
+	case stored != nil && header.Get("X-Amz-Delete-Marker") == "true":
+		e.XMLName.Local, e.LastModified = "DeleteMarker", stored.Modified // the source does not tell the marker's time
+	default:
 		r.note(NotFound, onlyKey, "")
 		return nil, nil
 	}
 	if r.Versioned {
 		r.note(OnlyCurrent, onlyKey, "")
-		current.LastModified = current.timeNotBelow(stored)
+		e.LastModified = e.timeNotBelow(stored)
 	}
 	// This listing sends no request. It only makes a version of the entry, as it would of a listed one.
-	asListed := r.Source.list(r.Versioned, key).takeEntry(current)
-	return []*version{asListed}, nil
-}
-
-// entryOfCurrent asks the source for a key, and makes up the entry that a listing would have for its current version.
-// stored is weedd's latest version of the key, or nil. A delete marker counts only if weedd has a version to hide.
-func (s *Source) entryOfCurrent(
-	ctx context.Context, key string, stored *metadata.Object,
-) (e entry, exists bool, _ error) {
-	current, header, err := s.current(ctx, http.MethodHead, key)
-	if err != nil {
-		return entry{}, false, err
-	}
-	e = entry{Key: key, VersionID: header.Get("X-Amz-Version-Id")}
-	if current != nil {
-		e.ETag, e.Size, e.LastModified = current.ETag, current.Size, current.Modified
-		return e, true, nil
-	}
-	if stored != nil && header.Get("X-Amz-Delete-Marker") == "true" {
-		e.XMLName.Local = "DeleteMarker"
-		e.LastModified = stored.Modified // the source does not tell the marker's time
-		return e, true, nil
-	}
-	return entry{}, false, nil
+	return []*version{r.Source.list(r.Versioned, key).takeEntry(e)}, nil
 }
 
 // timeNotBelow returns the entry's time, raised if needed so that the entry does not sort below stored, which is

@@ -8,15 +8,12 @@ import (
 
 func (e entry) isMarker() bool { return e.XMLName.Local == "DeleteMarker" }
 
-// arrange repairs the order of a page of the source's listing. In the result each version appears once, and the current
-// version of a key is its first. If the page has all delete markers first, they rejoin their keys' versions. It
-// otherwise keeps the source's order, since times do not tell that order. continuedKey is the last key of the page
-// before, whose current version has been listed already.
+// arrange returns the entries of a page by key, each version once, and the current one of each key first. It otherwise
+// keeps the source's order, which times do not tell. continuedKey is the last key of the page before.
 func arrange(entries []entry, continuedKey string) []entry {
 	entries = withoutRepeats(entries)
 	areMarkersFirst := hasAllMarkersFirst(entries)
-	// An old MinIO lists all delete markers first, apart from their keys' versions. A page in SeaweedFS's order has
-	// each key's entries together already, and keeps that order.
+	// A page in SeaweedFS's order has each key's entries together already, and keeps that order.
 	if areMarkersFirst && !slices.IsSortedFunc(entries, compareAsFolders) {
 		slices.SortStableFunc(entries, compareKeys)
 	}
@@ -46,8 +43,7 @@ func withoutRepeats(entries []entry) []entry {
 	seen := map[versionOfKey]bool{}
 	unique := entries[:0]
 	for _, e := range entries {
-		id := versionOfKey{e.Key, e.VersionID}
-		if !seen[id] {
+		if id := (versionOfKey{e.Key, e.VersionID}); !seen[id] {
 			seen[id] = true
 			unique = append(unique, e)
 		}
@@ -78,19 +74,12 @@ func leadingMarkers(entries []entry) (n int) {
 	return n
 }
 
-// sinkMarkers moves the markers at the start of a key's history below the versions that are newer. The last marker
-// moves first, so the markers keep their order.
+// sinkMarkers moves the markers at the start of a key's history below the versions that are newer.
 func sinkMarkers(history []entry) {
-	for i := leadingMarkers(history) - 1; i >= 0; i-- {
-		sinkFirst(history[i:])
-	}
-}
-
-// sinkFirst moves the first entry, a marker, behind the newer versions that directly follow it.
-func sinkFirst(entries []entry) {
-	marker := entries[0]
-	for i := 1; i < len(entries) && entries[i].isVersionNewerThan(marker); i++ {
-		entries[i-1], entries[i] = entries[i], marker
+	for from := leadingMarkers(history) - 1; from >= 0; from-- {
+		for i := from; i+1 < len(history) && history[i+1].isVersionNewerThan(history[i]); i++ {
+			history[i], history[i+1] = history[i+1], history[i]
+		}
 	}
 }
 

@@ -29,8 +29,7 @@ type part struct {
 }
 
 // copyParts copies the version as an upload in parts, or goes on with an upload that was interrupted. ofETag is the MD5
-// in the version's ETag, or nil, and partCount is the number of parts that the ETag states. It notes a finding if the
-// copy has other parts than the original, or if its bytes do not give an ETag that should be their digest.
+// in the version's ETag, or nil, and partCount is the number of parts that the ETag states.
 func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, partCount int) error {
 	answer, err := t.Source.head(ctx, http.MethodHead, &t.Object)
 	if err != nil {
@@ -47,44 +46,31 @@ func (t *transfer) copyParts(ctx context.Context, ofETag *[md5.Size]byte, partCo
 	if isRecut && t.Checksum.Composite { // a checksum of the parts' checksums fits only the source's parts
 		t.Checksum = metadata.Checksum{}
 	}
-	if err := t.uploadParts(ctx, parts, ofETag); err != nil {
-		return err
-	}
-	isETagOfBytes := ofETag != nil && !hasOpaqueETag(answer.Header)
-	if isRecut {
-		t.note(OtherParts, &t.Object, "")
-	} else if isETagOfBytes && !giveETag(parts, ofETag) {
-		t.note(OtherETag, &t.Object, "")
-	}
-	return nil
-}
-
-// uploadParts begins or resumes the version's upload, and completes it. After a failure the upload stays for the next
-// pass, unless the source has another object now.
-func (t *transfer) uploadParts(ctx context.Context, parts []part, ofETag *[md5.Size]byte) error {
 	t.PartCount = len(parts)
 	u, err := fetch(ctx, func() (*admincall.ImportedUpload, error) { return t.Bucket.Upload(ctx, t.target()) })
 	if err != nil {
 		return err
 	}
 	err = t.fillAndComplete(ctx, u, parts, ofETag)
-	if kindOf(err) == Changed {
+	switch {
+	case kindOf(err) == Changed: // the source has another object now, so no later pass would go on with this upload
 		_ = u.Abort(ctx) // if this fails, the end of the import drops the upload
+	case err != nil:
+	case isRecut:
+		t.note(OtherParts, &t.Object, "")
+	case ofETag != nil && !giveETag(parts, ofETag) && !hasOpaqueETag(answer.Header):
+		t.note(OtherETag, &t.Object, "")
 	}
 	return err
 }
 
-// planParts returns the parts that the version has at the source. If these are not known, it cuts the version anew, and
-// says so by isRecut.
+// planParts returns the parts that the version has at the source. If these are not known, it cuts the version anew.
 func (t *transfer) planParts(ctx context.Context, count int) (parts []part, isRecut bool, err error) {
 	parts, err = t.partsAtSource(ctx, count)
-	if err != nil {
-		return nil, false, err
+	if err != nil || parts != nil {
+		return parts, false, err
 	}
-	if parts == nil {
-		return chooseParts(t.Size, count), true, nil
-	}
-	return parts, false, nil
+	return chooseParts(t.Size, count), true, nil
 }
 
 // fillAndComplete stores the parts, verifies them, and completes the upload. If the parts' MD5s give ofETag, the MD5 in
@@ -110,8 +96,6 @@ func (t *transfer) fillAndComplete(
 }
 
 // bringPart stores a part, unless the upload has it from an earlier pass. Either way it sets p.read to the part's sums.
-// If the bytes lack the checksum that the source states, nothing is stored, and either the read or that checksum is
-// wrong. verifyPart then stores the part, from two further reads that must agree.
 func (t *transfer) bringPart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part) error {
 	if stored, ok := u.Stored[number]; ok && stored.Size == p.size {
 		p.read.md5 = stored.MD5
@@ -123,48 +107,45 @@ func (t *transfer) bringPart(ctx context.Context, u *admincall.ImportedUpload, n
 	}
 	var anyMD5 [md5.Size]byte
 	err := t.writePart(ctx, u, number, p, anyMD5)
-	if errors.Is(err, errChecksum) {
+	if errors.Is(err, errChecksum) { // the read or the source's checksum is wrong, and further reads decide which
 		t.count(Counts{CopiedBytes: p.size}) // verifyPart expects a part that is counted already
 		return t.verifyPart(ctx, u, number, p)
 	}
 	return err
 }
 
-// giveETag reports whether the parts give the version's ETag, which is the MD5 of their MD5s. ofETag is the MD5 in that
-// ETag, or nil if it has none.
+// giveETag reports whether the MD5 of the parts' MD5s is ofETag, the one in the version's ETag, which may be nil.
 func giveETag(parts []part, ofETag *[md5.Size]byte) bool {
 	return ofETag != nil && digestOfParts(parts) == *ofETag
 }
 
-// partsAtSource asks the source for the size and the checksum of each of the version's count parts. It returns nil and
-// no error if the source does not tell the sizes, or if they do not add up to the version, as when the numbers of the
-// parts have gaps. A part may lack a checksum.
+// partsAtSource returns the parts that the version has at the source, or nil if the source does not tell them, or if
+// they do not add up to the version, as when their numbers have gaps.
 func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, _ error) {
 	var start int64
 	method := http.MethodHead
 	for len(parts) < count {
-		number := len(parts) + 1
-		resp, err := t.Source.head(ctx, method, &t.Object, "partNumber", strconv.Itoa(number))
-		isRefusedForGood := refusalOf(err).Code != "" && !isTransient(err)
-		if isRefusedForGood {
+		resp, err := t.Source.head(ctx, method, &t.Object, "partNumber", strconv.Itoa(len(parts)+1))
+		switch {
+		case refusalOf(err).Code != "" && !isTransient(err): // refused for good
 			return nil, nil
-		}
-		if err != nil {
+		case err != nil:
 			return nil, err
-		}
-		size := resp.ContentLength
-		ignoresNumber := count > 1 && size == t.Size
-		if ignoresNumber && method == http.MethodHead {
+		case method == http.MethodHead && count > 1 && resp.ContentLength == t.Size:
 			// SeaweedFS heeds the number only for GET. So ask for the same part again, and for the rest, by GET.
 			method = http.MethodGet
 			continue
-		}
-		maxSize := min(metadata.MaxPutSize, t.Size-start)
-		if size < 0 || size > maxSize {
+		case resp.ContentLength < 0 || resp.ContentLength > min(metadata.MaxPutSize, t.Size-start):
 			return nil, nil
 		}
-		parts = append(parts, part{span: span{start, size}, checksum: t.checksumOfPart(resp.Header)})
-		start += size
+		p := part{span: span{start, resp.ContentLength}}
+		sum := checksumOf(resp.Header)
+		fitsVersion := t.Checksum.Algorithm == "" || sum.Algorithm == t.Checksum.Algorithm
+		if !sum.Composite && fitsVersion {
+			p.checksum = sum
+		}
+		parts = append(parts, p)
+		start += p.size
 	}
 	if start != t.Size {
 		return nil, nil
@@ -172,22 +153,10 @@ func (t *transfer) partsAtSource(ctx context.Context, count int) (parts []part, 
 	return parts, nil
 }
 
-// checksumOfPart returns the checksum in the source's answer about a part. It returns none if that checksum is of all
-// parts together, or has another algorithm than the version's.
-func (t *transfer) checksumOfPart(header http.Header) metadata.Checksum {
-	sum := checksumOf(header)
-	hasOtherAlgorithm := t.Checksum.Algorithm != "" && sum.Algorithm != t.Checksum.Algorithm
-	if sum.Composite || hasOtherAlgorithm {
-		return metadata.Checksum{}
-	}
-	return sum
-}
-
 // chooseParts cuts a version into count parts, or into more or fewer if they would be too large or too small. All but
 // the last have the same size. An empty version gets one empty part.
 func chooseParts(size int64, count int) (parts []part) {
-	fewestParts := divideRoundingUp(size, chosenPartSize)
-	wantedParts := max(int64(count), fewestParts)
+	wantedParts := max(int64(count), divideRoundingUp(size, chosenPartSize))
 	partSize := max(metadata.MinPartSize, divideRoundingUp(size, wantedParts))
 	for start := int64(0); start < size || len(parts) == 0; start += partSize {
 		parts = append(parts, part{span: span{start, min(partSize, size-start)}})
@@ -223,9 +192,8 @@ func (t *transfer) writePart(
 	})
 }
 
-// verifyPart reads a part from the source a second time, and compares that with the first read, whose sums are in
-// p.read. If they differ, it stores the part anew, from a third read that must agree with the second. The part's bytes
-// must be counted as copied already.
+// verifyPart reads a part from the source a second time, and compares that with p.read. If the two reads differ, it
+// stores the part anew, from a third read that must agree with the second.
 func (t *transfer) verifyPart(ctx context.Context, u *admincall.ImportedUpload, number int, p *part) error {
 	second, err := t.Source.digest(ctx, &t.Object, p.span, t.algorithmOf(p))
 	if err != nil {

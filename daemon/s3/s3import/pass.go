@@ -133,8 +133,7 @@ func (r *run) work() {
 	}
 }
 
-// checkpoint gives the findings so far to r.Checkpoint, which saves them, but at most once in checkpointTime. It is
-// called before each change of the bucket. If saving fails, the pass ends.
+// checkpoint is called before each change. It has the findings so far saved, at most once in checkpointTime.
 func (r *run) checkpoint() {
 	last := <-r.checkpointed // the channel serves as a lock, so other workers wait for this checkpoint
 	if r.Checkpoint != nil && time.Since(last) >= checkpointTime {
@@ -146,33 +145,30 @@ func (r *run) checkpoint() {
 	r.checkpointed <- last
 }
 
-// start queues the work for one version. A worker calls do, unless the pass has ended by then.
+// start has a worker do something for a version. An error that concerns only this version becomes a finding. Any other
+// ends the pass.
 func (r *run) start(ctx context.Context, o *metadata.Object, do func() error) {
 	r.pending.Add(1)
 	r.jobs <- func() {
 		if ctx.Err() != nil {
 			return
 		}
-		if err := do(); err != nil && ctx.Err() == nil {
-			r.handleFailure(ctx, o, err)
+		err := do()
+		if err == nil || ctx.Err() != nil {
+			return
 		}
+		kind := kindOf(err)
+		concernsAll := kind == ""
+		if !concernsAll && isTransient(err) {
+			// The retries have not helped. Either this version is damaged, or the whole source is down.
+			concernsAll = r.Source.checkAlive(ctx) != nil
+		}
+		if concernsAll {
+			r.fail(fmt.Errorf("%q: %w", o.Key, r.Source.Explain(err)))
+			return
+		}
+		r.note(kind, o, err.Error())
 	}
-}
-
-// handleFailure deals with an error in the work for the version o. If the error concerns only this version, it becomes
-// a finding for the report, and the pass goes on. Any other error ends the pass.
-func (r *run) handleFailure(ctx context.Context, o *metadata.Object, err error) {
-	kind := kindOf(err)
-	concernsAll := kind == ""
-	if !concernsAll && isTransient(err) {
-		// The retries have not helped. Either this version is damaged, or the whole source is down.
-		concernsAll = r.Source.checkAlive(ctx) != nil
-	}
-	if concernsAll {
-		r.fail(fmt.Errorf("%q: %w", o.Key, r.Source.Explain(err)))
-		return
-	}
-	r.note(kind, o, err.Error())
 }
 
 // unstorableError says why weedd cannot keep a version.
@@ -210,8 +206,7 @@ type timing struct {
 // sampleSize is for how many versions a pass asks even if it is not thorough, to learn how long that takes.
 const sampleSize = 100
 
-// estimate returns about how long a thorough pass takes that has nothing to copy. Such a pass lists both sides, and
-// asks the source for each version that the listing does not describe.
+// estimate returns about how long a thorough pass takes that has nothing to copy.
 func (t *timing) estimate(parallel int) time.Duration {
 	timePerVersion := time.Duration(t.asking.Load() / max(1, t.asked.Load()))
 	versionsPerWorker := divideRoundingUp(t.undescribed.Load(), int64(parallel))

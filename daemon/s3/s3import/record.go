@@ -59,9 +59,8 @@ func (m *Import) readRecord(ctx context.Context, b *Bucket) (r record, text stri
 	return r, text, err
 }
 
-// changeRecord reads the bucket's record, applies change, stores the result, and updates b's copy of it. It reads the
-// record anew each time, because --compare and --follow may run side by side. A run for all buckets also records which
-// other buckets it has not begun.
+// changeRecord changes the bucket's stored record, and b's copy of it. It reads the record anew each time, because
+// --compare and --follow may run side by side.
 func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*record)) error {
 	r, oldText, err := m.readRecord(ctx, b)
 	if err != nil {
@@ -75,9 +74,8 @@ func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*recor
 	if newText != oldText {
 		err = Repeat(ctx, func() error { return b.stored.SaveRecord(ctx, newText) })
 	}
-	isMasterTooOld := errors.Is(err, admincall.ErrOlderMaster) // then the import goes on without a record
-	m.keepsNoRecord = isMasterTooOld
-	if err != nil && !isMasterTooOld {
+	m.keepsNoRecord = errors.Is(err, admincall.ErrOlderMaster) // then the import goes on without a record
+	if err != nil && !m.keepsNoRecord {
 		return err
 	}
 	b.saved, b.isWhole, b.problems = newText, r.IsWhole, r.Problems
@@ -87,8 +85,7 @@ func (m *Import) changeRecord(ctx context.Context, b *Bucket, change func(*recor
 // isForAllBuckets reports whether the operator has named no bucket.
 func (m *Import) isForAllBuckets() bool { return len(m.Names) == 0 }
 
-// save records how far a pass has come; isWhole says that it has reached its end. That outdates the number of versions
-// left to copy, which saveCount has recorded, so save clears it.
+// save records how far a pass has come. That outdates the count which saveCount has recorded, so save clears it.
 func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWhole bool) error {
 	return m.changeRecord(ctx, b, func(r *record) {
 		r.Findings, r.IsWhole, r.Behind = findings, isWhole, 0
@@ -96,21 +93,18 @@ func (m *Import) save(ctx context.Context, b *Bucket, findings []Findings, isWho
 	})
 }
 
-// saveCount records how many versions are left to copy, in case no pass follows that copies them. It does nothing for a
-// bucket that has no record yet.
+// saveCount records how many versions are left to copy, in case no pass follows. It begins no record.
 func (m *Import) saveCount(ctx context.Context, b *Bucket, toCopy int64) error {
 	if b.State != Importing {
 		return nil
 	}
-	_, text, err := m.readRecord(ctx, b)
-	if text == "" { // there is no record, or it could not be fetched
+	if _, text, err := m.readRecord(ctx, b); text == "" { // there is no record, or it could not be fetched
 		return err
 	}
 	return m.changeRecord(ctx, b, func(r *record) { r.Behind = toCopy })
 }
 
-// listLacking names the buckets whose import has not begun, but at most maxExamples. It prefers the last names, since
-// those buckets are copied last.
+// listLacking names the buckets whose import has not begun. Of many it names the last ones, which are copied last.
 func (m *Import) listLacking() (names []string) {
 	for _, b := range m.Buckets {
 		if b.State == New || b.State == LeftAlone {
@@ -120,19 +114,13 @@ func (m *Import) listLacking() (names []string) {
 	return names[max(0, len(names)-maxExamples):]
 }
 
-// saveProblems records those checks of the bucket that have found a problem, for a later finish without the source.
-// They replace the bucket's earlier problems. The problems that concern all buckets stay. It also records b.surplus,
-// the sentence about a count of MinIO that was too high, if there is one.
+// saveProblems records the bucket's problems among the checks, for a later finish without the source. They replace the
+// bucket's earlier problems. Those that concern all buckets stay.
 func (m *Import) saveProblems(ctx context.Context, b *Bucket, checks []Check) error {
-	var problems []Check
-	for _, c := range checks {
-		if c.Bucket == b.Name && c.IsProblem() {
-			problems = append(problems, c)
-		}
-	}
-	isOfOneBucket := func(c Check) bool { return c.Bucket != "" }
+	isNotItsProblem := func(c Check) bool { return c.Bucket != b.Name || !c.IsProblem() }
+	problems := slices.DeleteFunc(slices.Clone(checks), isNotItsProblem)
 	return m.changeRecord(ctx, b, func(r *record) {
-		ofAllBuckets := slices.DeleteFunc(r.Problems, isOfOneBucket)
+		ofAllBuckets := slices.DeleteFunc(r.Problems, func(c Check) bool { return c.Bucket != "" })
 		r.Problems = append(problems, ofAllBuckets...)
 		r.Surplus = cmp.Or(b.surplus, r.Surplus)
 	})
@@ -152,17 +140,15 @@ func (m *Import) AddShared(ctx context.Context, known Check) error {
 	if known.Differences == 0 {
 		return nil
 	}
-	return m.changeRecords(ctx, func(r *record) { r.addShared(known) })
-}
-
-// addShared merges the differences of a check into the recorded result of the same check, or records it as a new one.
-func (r *record) addShared(known Check) {
-	isSameCheck := func(old Check) bool { return old.Name == known.Name && old.Partial == known.Partial }
-	if i := slices.IndexFunc(r.Problems, isSameCheck); i >= 0 {
-		r.Problems[i].absorb(known)
-	} else {
-		r.Problems = append(r.Problems, known)
-	}
+	return m.changeRecords(ctx, func(r *record) {
+		isSameCheck := func(old Check) bool { return old.Name == known.Name && old.Partial == known.Partial }
+		i := slices.IndexFunc(r.Problems, isSameCheck)
+		if i < 0 {
+			r.Problems = append(r.Problems, known)
+		} else {
+			r.Problems[i].absorb(known)
+		}
+	})
 }
 
 // changeRecords applies a change to the record of each pending bucket that is opened and has a record.
@@ -208,18 +194,16 @@ func (m *Import) WithShared(checks []Check, state State) []Check {
 	return checks
 }
 
-// withEarlier adds a problem that an earlier run has recorded to the checks of this run. If the check of that name has
-// found a problem too, the two are merged. If it has found nothing, the earlier problem takes its place.
+// withEarlier adds a problem that an earlier run has recorded to the checks of this run.
 func withEarlier(checks []Check, old Check) []Check {
 	old.Detail = "an earlier run has found this; --compare checks it again, and needs --users for MinIO's keys"
 	old.Failed, old.AllowsFinish = false, true // an earlier finding alone does not refuse the finish
-	i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == old.Name })
-	if i < 0 {
-		return append(checks, old)
-	}
-	if checks[i].IsProblem() {
+	switch i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == old.Name }); {
+	case i < 0:
+		checks = append(checks, old)
+	case checks[i].IsProblem():
 		checks[i].absorb(old)
-	} else {
+	default:
 		checks[i] = old
 	}
 	return checks
@@ -237,14 +221,12 @@ func (m *Import) runRecorded(ctx context.Context, b *Bucket, p Pass, round Round
 	}
 	// The first pass of a run records at once that it is under way. Later ones do so only before their first change,
 	// so that Ctrl-C during an idle pass of --follow does not make the import look incomplete.
-	isFirstPass := !b.isMeasured
-	if isFirstPass {
+	if !b.isMeasured {
 		if err := m.saveMidway(ctx, b, nil); err != nil {
 			return Counts{}, err
 		}
 	}
-	hadUnreadableVersions := b.Count(Failed) > 0 // then failed reads are retried only briefly
-	p.Source.hasDamage.Store(hadUnreadableVersions)
+	p.Source.hasDamage.Store(b.Count(Failed) > 0) // with damage, failed reads are retried only briefly
 	result, err := p.Run(ctx)
 	isWhole := err == nil
 	b.record(result, round, isWhole)
@@ -258,9 +240,7 @@ func (m *Import) saveMidway(ctx context.Context, b *Bucket, found []Findings) er
 	return m.save(ctx, b, withFindings(b.Findings, found), isWhole)
 }
 
-// saveAfterPass records the findings of a pass that has ended; isWhole says that it has reached its end. If the run was
-// interrupted, it still tries that for LastSaveTime. A pass that was interrupted before it changed anything leaves an
-// earlier whole pass valid, unless it is the first of its run.
+// saveAfterPass records the findings of a pass that has ended. After an interruption it still tries for LastSaveTime.
 func (m *Import) saveAfterPass(ctx context.Context, b *Bucket, isWhole bool) error {
 	if ctx.Err() == nil {
 		return m.save(ctx, b, b.Findings, isWhole)
@@ -271,8 +251,7 @@ func (m *Import) saveAfterPass(ctx context.Context, b *Bucket, isWhole bool) err
 	return m.save(lastChance, b, b.Findings, isWhole || wasInterruptedWhileIdle)
 }
 
-// recall loads what earlier runs have recorded into b, once. It leaves out the kinds of findings that this run has
-// found itself, since those are newer.
+// recall loads what earlier runs have recorded into b, once, except for the kinds that this run has found itself.
 func (m *Import) recall(ctx context.Context, b *Bucket) (err error) {
 	if b.isRecalled {
 		return nil
@@ -305,40 +284,25 @@ func (m *Import) Recall(ctx context.Context) error {
 	return nil
 }
 
-// EarlierChecks judges the import without the source, by the records that Recall has loaded. It looks only at the
-// buckets in the given state.
+// EarlierChecks judges the buckets in the given state without the source, by the records that Recall has loaded.
 func (m *Import) EarlierChecks(state State) (checks []Check) {
 	var lacking []string
 	for _, b := range m.Buckets {
-		if b.State == state {
-			checks = append(checks, b.checkEarlierRuns())
-			checks = append(checks, b.problemsOfLastComparison()...)
-			lacking = append(lacking, b.lacking...)
+		if b.State != state {
+			continue
+		}
+		lacking = append(lacking, b.lacking...)
+		checks = append(checks, b.checkEarlierRuns())
+		for _, c := range b.problems {
+			if c.Bucket != "" {
+				c.Detail = "at the last comparison: " + c.Detail
+				checks = append(checks, c)
+			}
 		}
 	}
-	if m.isForAllBuckets() {
-		checks = append(checks, m.checkLacking(lacking)...)
-	}
-	return checks
-}
-
-// problemsOfLastComparison returns the recorded problems of this bucket, without those that concern all buckets.
-func (b *Bucket) problemsOfLastComparison() (checks []Check) {
-	for _, c := range b.problems {
-		if c.Bucket != "" {
-			c.Detail = "at the last comparison: " + c.Detail
-			checks = append(checks, c)
-		}
-	}
-	return checks
-}
-
-// checkLacking takes the names of buckets that earlier runs saw at the source. It returns a check that differs for each
-// bucket that is still not imported.
-func (m *Import) checkLacking(names []string) (checks []Check) {
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		if !m.isImported[name] {
+	slices.Sort(lacking)
+	for _, name := range slices.Compact(lacking) {
+		if m.isForAllBuckets() && !m.isImported[name] {
 			const detail = "the source had this bucket, and it is not imported"
 			checks = append(checks, Check{Name: "earlier runs", Bucket: name, Outcome: Differs, Detail: detail})
 		}
@@ -346,17 +310,15 @@ func (m *Import) checkLacking(names []string) (checks []Check) {
 	return checks
 }
 
-// checkEarlierRuns judges by the bucket's record whether the earlier runs have brought everything.
 func (b *Bucket) checkEarlierRuns() Check {
 	c := Check{Name: "earlier runs", Bucket: b.Name, Outcome: NotRun}
-	lacksRecord := b.saved == ""
 	kept := b.Count(MassRemoval)    // versions that the source has lost, and that a pass has refused to remove
 	missing := b.Left + b.Unsettled // versions that no pass can bring, or that need another; includes the kept ones
 	switch {
-	case lacksRecord && b.needsRecord: // the bucket is empty or was restored, so 0.5.0 does not explain the lack
+	case b.saved == "" && b.needsRecord: // the bucket is empty or was restored, so 0.5.0 does not explain the lack
 		c.Failed = true
 		c.Detail = "nothing shows that a pass has reached its end, so any number of versions may be missing"
-	case lacksRecord:
+	case b.saved == "":
 		c.Detail = "weedd 0.5.0 has kept no record of them; see their reports"
 	case !b.isWhole:
 		c.Failed, c.Detail = true, "the last pass did not reach its end, so any number of versions may be missing"

@@ -46,37 +46,21 @@ func (s sizes) isMassRemoval(removed amount, listed listingSize) bool {
 	if removed.isMostOf(s.Settled, s.SettledBytes) {
 		return true
 	}
-	return removed.versions > 0 && s.hasLostMostOfPeak(removed, listed)
-}
-
-// hasLostMostOfPeak reports whether the source has lost over half of what the bucket had at its largest, and more than
-// a few versions. removed is what the pass would remove, and listed is what the source lists now.
-func (s sizes) hasLostMostOfPeak(removed amount, listed listingSize) bool {
 	// New versions at the source can hide lost ones from the difference, so at least the removed ones count as lost.
-	lost := amount{
-		versions: max(s.Peak-listed.versions, removed.versions),
-		bytes:    s.PeakBytes - listed.bytes,
-	}
-	if lost.isMostOf(s.Peak, s.PeakBytes) {
-		return true
-	}
+	lost := amount{versions: max(s.Peak-listed.versions, removed.versions), bytes: s.PeakBytes - listed.bytes}
 	// With suspended versioning, a delete marker destroys the version with the id null, and takes its place in the
 	// listing. Such a loss shows only in the bytes.
-	lostWithMarkers := lost.versions + listed.nullMarkers
-	return lostWithMarkers > fewRemovals && lost.bytes > s.PeakBytes/2
+	hasLostMostToMarkers := lost.versions+listed.nullMarkers > fewRemovals && lost.bytes > s.PeakBytes/2
+	return removed.versions > 0 && (lost.isMostOf(s.Peak, s.PeakBytes) || hasLostMostToMarkers)
 }
 
 // isMostOf reports whether a is more than half of a bucket's versions, or of its bytes. A few versions never are.
 func (a amount) isMostOf(versions, bytes int64) bool {
-	if a.versions <= fewRemovals {
-		return false
-	}
-	return a.versions > versions/2 || a.bytes > bytes/2
+	return a.versions > fewRemovals && (a.versions > versions/2 || a.bytes > bytes/2)
 }
 
 // guardRemovals keeps the next pass from removing most of the bucket, of which weedd may have the only copy. It sets
-// p.IsMassRemoval, and b.sizes, by which that judges. A bucket that weedd does not have yet gets no guard. With
-// --allow-mass-removal, there is none until a pass of this run that copies has reached its end.
+// p.IsMassRemoval, and b.sizes, by which that judges.
 func (m *Import) guardRemovals(ctx context.Context, b *Bucket, p *Pass) error {
 	isAllowed := m.AllowsMassRemoval && !b.isCopied
 	if isAllowed || b.stored == nil {
@@ -88,32 +72,22 @@ func (m *Import) guardRemovals(ctx context.Context, b *Bucket, p *Pass) error {
 		return err
 	}
 	b.sizes = earlier.sizesWith(b.stored.Usage)
-	if hasKeptVersions(b.Findings) || hasKeptVersions(earlier.Findings) {
+	p.IsMassRemoval = b.sizes.isMassRemoval
+	hasKept := func(f Findings) bool { return f.Kind == MassRemoval }
+	if slices.ContainsFunc(slices.Concat(b.Findings, earlier.Findings), hasKept) {
 		// Only the operator may let go what an earlier pass has refused to remove. So even a small removal is refused.
-		p.IsMassRemoval = removesAnything
-	} else {
-		p.IsMassRemoval = b.sizes.isMassRemoval
+		p.IsMassRemoval = func(removed amount, _ listingSize) bool { return removed.versions > 0 }
 	}
 	return nil
 }
 
-// hasKeptVersions reports whether a pass with these findings has refused a mass removal.
-func hasKeptVersions(found []Findings) bool {
-	return slices.ContainsFunc(found, func(f Findings) bool { return f.Kind == MassRemoval })
-}
-
-func removesAnything(removed amount, _ listingSize) bool { return removed.versions > 0 }
-
 // sizesWith returns the recorded sizes, brought up to date with what the bucket has now.
 func (r record) sizesWith(now metadata.Usage) sizes {
 	size := versionsAndMarkers(now)
-	s := sizes{
-		Settled: size, SettledBytes: now.Bytes,
-		Peak: max(r.Peak, size), PeakBytes: max(r.PeakBytes, now.Bytes),
-	}
-	// What an interrupted pass has copied must not make a loss look small, so the size from before that pass stays.
-	wasInterrupted := !r.IsWhole
-	if wasInterrupted && r.Settled != 0 {
+	s := sizes{Peak: max(r.Peak, size), PeakBytes: max(r.PeakBytes, now.Bytes)}
+	if r.IsWhole || r.Settled == 0 {
+		s.Settled, s.SettledBytes = size, now.Bytes
+	} else { // what an interrupted pass has copied must not make a loss look small
 		s.Settled, s.SettledBytes = r.Settled, cmp.Or(r.SettledBytes, now.Bytes)
 	}
 	return s
@@ -121,9 +95,6 @@ func (r record) sizesWith(now metadata.Usage) sizes {
 
 // decideOnKeeping sets s.areKept if the pass would make a mass removal. Then all strays, the versions that only weedd
 // lists, stay for the rest of the pass. hasEnded says that the source's listing has reached its end.
-//
-// The exact answer costs a second pass. That is skipped if the size of the source's whole listing is known, and
-// removing all waiting strays would be harmless.
 func (s *strays) decideOnKeeping(ctx context.Context, hasEnded bool) error {
 	if s.IsMassRemoval == nil || s.areKept {
 		return nil
@@ -134,26 +105,19 @@ func (s *strays) decideOnKeeping(ctx context.Context, hasEnded bool) error {
 	}
 	removedAtWorst := soFar.removed().plus(s.waitingAmount())
 	isListingSizeKnown := hasEnded || s.hasMadeTrial
-	isSurelyHarmless := isListingSizeKnown && !s.IsMassRemoval(removedAtWorst, s.listed)
-	if isSurelyHarmless {
+	if isListingSizeKnown && !s.IsMassRemoval(removedAtWorst, s.listed) {
 		return nil
 	}
-	return s.decideByTrial(ctx, soFar.removed())
-}
-
-// decideByTrial sets s.areKept by a second pass that only counts. The waiting strays alone do not tell how much this
-// pass would remove: the source may still have some of them, and more may follow.
-func (s *strays) decideByTrial(ctx context.Context, removedSoFar amount) error {
+	// The source may still have some waiting strays, and more may follow. So a second pass that only counts decides.
 	trial, err := s.asTrial().Run(ctx)
 	if err != nil {
 		return err
 	}
 	removed := trial.removed()
 	if !s.CountOnly { // what this pass has really removed is gone, so the trial has not counted it
-		removed = removed.plus(removedSoFar)
+		removed = removed.plus(soFar.removed())
 	}
-	s.listed = listingSize{trial.listed(), trial.nullMarkers}
-	s.hasMadeTrial = true
+	s.hasMadeTrial, s.listed = true, listingSize{trial.listed(), trial.nullMarkers}
 	s.areKept = s.IsMassRemoval(removed, s.listed)
 	return nil
 }

@@ -30,7 +30,6 @@ const restartPatience = 15 * time.Second
 // Repeat calls the source or the store until that succeeds, fails with an error that is not transient, or has failed
 // for too long.
 func Repeat(ctx context.Context, call func() error) error {
-	const shortestPause, longestPause = 20 * time.Millisecond, 5 * time.Second
 	var failing failures
 	var pause time.Duration
 	for {
@@ -39,7 +38,7 @@ func Repeat(ctx context.Context, call func() error) error {
 			return err
 		}
 		failing.note(err)
-		pause = pace.NextPause(pause, shortestPause, longestPause)
+		pause = pace.NextPause(pause, 20*time.Millisecond, 5*time.Second)
 		if failing.haveLastedTooLong(err) || !pace.Sleep(ctx, pause) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -49,8 +48,6 @@ func Repeat(ctx context.Context, call func() error) error {
 // failures remembers since when a call fails, and since when the store tells it to slow down.
 type failures struct{ firstFailure, firstSlowDown time.Time }
 
-// note starts the clock for this kind of error, unless it runs already. A SlowDown of the store also resets the clock
-// of the other failures.
 func (f *failures) note(err error) {
 	if isSlowedByStore(err) {
 		f.firstFailure = time.Time{} // the store works

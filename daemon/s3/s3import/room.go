@@ -22,12 +22,8 @@ type Room struct {
 	lacksNodes bool // too few are up for all copies, so the usable space counts nothing, while uploads may go on
 }
 
-// IsSurelyTooSmall reports whether the bytes do not fit, and that verdict can be trusted. It can if the usable space is
-// known, and enough nodes are up for all copies.
-func (r Room) IsSurelyTooSmall() bool {
-	isTrusted := r.Usable != nil && !r.lacksNodes
-	return isTrusted && !r.Fits
-}
+// IsSurelyTooSmall reports whether the bytes exceed the usable space of a cluster that can make all copies.
+func (r Room) IsSurelyTooSmall() bool { return !r.Fits && r.Usable != nil && !r.lacksNodes }
 
 // MeasureRoom asks the cluster whether it has room for so many bytes of objects.
 func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, error) {
@@ -35,33 +31,21 @@ func MeasureRoom(ctx context.Context, c *admin.Cluster, bytes int64) (Room, erro
 	if err != nil {
 		return Room{}, err
 	}
-	copies, err := askCopiesOfObjects(ctx, c, view)
+	collection := volume.ReservedCollection(cmp.Or(view.S3, &cluster.ViewS3{}).Store)
+	out, err := c.Operate(ctx, cluster.Operation{Replication: &cluster.Replication{Collection: collection}})
 	if err != nil {
 		return Room{}, err
 	}
-	return roomIn(view, bytes, copies), nil
-}
-
-// askCopiesOfObjects returns how many copies the cluster makes of a new object. It asks for the replication of the
-// collection that holds the store's blobs; if that has none of its own, the cluster's default applies.
-func askCopiesOfObjects(ctx context.Context, c *admin.Cluster, view cluster.View) (int, error) {
-	s3 := cmp.Or(view.S3, &cluster.ViewS3{})
-	question := cluster.Replication{Collection: volume.ReservedCollection(s3.Store)}
-	out, err := c.Operate(ctx, cluster.Operation{Replication: &question})
-	if err != nil {
-		return 0, err
-	}
-	answer := cmp.Or(out.Replication, &cluster.Replicated{})
-	placement := cmp.Or(answer.New, answer.Default, new(volume.Placement))
-	return placement.Copies(), nil
+	replicated := cmp.Or(out.Replication, &cluster.Replicated{})
+	placement := cmp.Or(replicated.New, replicated.Default, new(volume.Placement))
+	return roomIn(view, bytes, placement.Copies()), nil
 }
 
 // roomIn says whether so many bytes of objects fit into a cluster. The leader's figure for the usable space decides, if
 // it is known and assumes this number of copies. Otherwise the free bytes of the nodes decide.
 func roomIn(view cluster.View, bytes int64, copies int) Room {
 	room := roomFor(bytes, copies, view.Nodes)
-	isDown := func(n cluster.ViewNode) bool { return !n.Alive }
-	alive := slices.DeleteFunc(slices.Clone(view.Nodes), isDown)
+	alive := slices.DeleteFunc(slices.Clone(view.Nodes), func(n cluster.ViewNode) bool { return !n.Alive })
 	room.lacksNodes = len(alive) < copies
 	if view.KnowsUsableSpace() && view.Space.Copies == copies {
 		room.Usable = &view.Space.Usable
@@ -70,8 +54,7 @@ func roomIn(view cluster.View, bytes int64, copies int) Room {
 	return room
 }
 
-// roomFor says whether the nodes have room for so many copies of so many bytes. It leaves a tenth of each node's free
-// bytes in reserve.
+// roomFor says whether the nodes have room for so many whole copies, with a tenth of each node's free bytes in reserve.
 func roomFor(bytes int64, copies int, nodes []cluster.ViewNode) Room {
 	room := Room{Bytes: bytes, Copies: copies}
 	var usableBytes int64
@@ -85,8 +68,7 @@ func roomFor(bytes int64, copies int, nodes []cluster.ViewNode) Room {
 	return room
 }
 
-// freeBytesOf returns how much a node can still write. Directories on one device share its space, so a device counts
-// only once. A directory whose device is unknown always counts.
+// freeBytesOf returns how much a node can still write. Directories on one known device share its space.
 func freeBytesOf(n cluster.ViewNode) (free int64) {
 	isCounted := map[string]bool{} // by device
 	for _, d := range n.Disks {

@@ -33,54 +33,36 @@ func (m *Import) readDate(ctx context.Context, b *Bucket) error {
 // checkDrained is asked when the source lists nothing. It returns nil if the source's bucket is still the one that was
 // copied, by its date of creation, so that it was really emptied. Otherwise the error tells the operator what to do.
 func (m *Import) checkDrained(ctx context.Context, b *Bucket) error {
-	if err := m.readDate(ctx, b); err != nil {
+	if err := m.readDate(ctx, b); err != nil || b.hasSameDate() {
 		return err
-	}
-	if b.hasSameDate() {
-		return nil
 	}
 	return errors.New("if the bucket is meant to be empty, delete only its copy, " +
 		"and repeat the import: " + m.commandFor(b, "--abort"))
 }
 
-// checkSame fails if the source's bucket seems to be a new one under the old name. Another date of creation does not
-// prove that, since some servers renew the date with each change of a setting. So the versions decide.
+// checkSame fails if the source's bucket seems to be a new one: only weedd has versions from before its creation.
+// Another date of creation alone proves nothing, since some servers renew it with each change of a setting.
 func (b *Bucket) checkSame(ctx context.Context, source *Source) error {
 	if b.stored == nil || b.hasSameDate() {
 		return nil
 	}
-	if b.created.IsZero() {
-		return b.checkSameWithoutDate(ctx, source)
+	isDateKnown := !b.created.IsZero()
+	created := b.created
+	if !isDateKnown {
+		created = b.stored.Created
 	}
-	return b.checkSameDespiteDate(ctx, source)
-}
-
-// checkSameDespiteDate is checkSame for a source whose bucket has a new date of creation. It returns errCreatedAnew if
-// weedd has versions from before that date, and the source has none.
-func (b *Bucket) checkSameDespiteDate(ctx context.Context, source *Source) error {
-	created := b.created.Truncate(time.Second) // some listings have only seconds
+	created = created.Truncate(time.Second) // some listings have only seconds
 	oldest, err := b.findOldest(ctx, source, created)
 	if err != nil {
 		return err
 	}
-	if isSetAndBefore(oldest, created) { // no new bucket has such a version
+	switch {
+	case isSetAndBefore(oldest, created): // no new bucket has such a version
 		return nil
+	case isDateKnown:
+		return b.failIfStoredBefore(ctx, created, errCreatedAnew)
 	}
-	return b.failIfStoredBefore(ctx, created, errCreatedAnew)
-}
-
-// checkSameWithoutDate is checkSame for a source that does not tell when its bucket was created. The bucket is the same
-// if it has a version from before the date of creation of weedd's copy. Otherwise it may be as young as its oldest
-// version, so this returns errMayBeAnew if weedd has an older one. An empty bucket passes, and is left to checkDrained.
-func (b *Bucket) checkSameWithoutDate(ctx context.Context, source *Source) error {
-	copyCreated := b.stored.Created.Truncate(time.Second) // some listings have only seconds
-	oldest, err := b.findOldest(ctx, source, copyCreated)
-	if err != nil {
-		return err
-	}
-	if isSetAndBefore(oldest, copyCreated) { // no new bucket has such a version
-		return nil
-	}
+	// The bucket may be as young as its oldest version. An empty one is left to checkDrained.
 	return b.failIfStoredBefore(ctx, oldest.Truncate(time.Second), errMayBeAnew)
 }
 
@@ -89,11 +71,7 @@ func isSetAndBefore(t, limit time.Time) bool { return !t.IsZero() && t.Before(li
 // failIfStoredBefore returns the error verdict if weedd's bucket has a version from before limit.
 func (b *Bucket) failIfStoredBefore(ctx context.Context, limit time.Time, verdict error) error {
 	hasOlder := false
-	err := walkStored(ctx, b.stored, func(o *metadata.Object) {
-		if o.Modified.Before(limit) {
-			hasOlder = true
-		}
-	})
+	err := walkStored(ctx, b.stored, func(o *metadata.Object) { hasOlder = hasOlder || o.Modified.Before(limit) })
 	if hasOlder { // this holds even if the walk was cut short
 		return verdict
 	}

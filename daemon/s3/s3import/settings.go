@@ -85,8 +85,7 @@ var sourceSettings = []sourceSetting{
 	{query: "logging", topic: "logging", take: leave("s3.audit_log records the requests to all buckets.")},
 }
 
-// read fills s with the settings of the source's bucket, and with notes on what is not imported or will behave
-// differently. The caller has set the bucket's name and the store's active encryption key in s.
+// read fills s with the source's settings, and with notes. The caller has set the bucket's name and s.ActiveKey.
 func (s *settings) read(ctx context.Context, source *Source, server s3client.Options) error {
 	for _, setting := range sourceSettings {
 		s.topic = setting.topic
@@ -104,24 +103,19 @@ func (s *settings) read(ctx context.Context, source *Source, server s3client.Opt
 // readOne takes a setting, or notes why it does not come. It fails only if the import cannot go on.
 func (s *settings) readOne(ctx context.Context, source *Source, setting sourceSetting) error {
 	document, err := source.document(ctx, setting.query)
-	refusal := refusalOf(err)
-	isRefusedForGood := refusal.Status != 0 && !refusal.MayPass()
-	switch {
-	case isRefusedForGood && !setting.essential:
+	if err != nil {
+		refusal := refusalOf(err)
+		isRefusedForGood := refusal.Status != 0 && !refusal.MayPass()
+		if setting.essential || !isRefusedForGood {
+			return source.Explain(err)
+		}
 		s.leaveOut(setting, "The source refuses to show it ("+err.Error()+").")
 		return nil
-	case err != nil:
-		return source.Explain(err)
-	case document == nil: // the bucket lacks this setting
+	}
+	if document == nil { // the bucket lacks this setting
 		return nil
 	}
-	return s.takeDocument(setting, document)
-}
-
-// takeDocument takes a setting from its document, or notes why it does not come. It fails only for an essential one.
-func (s *settings) takeDocument(setting sourceSetting, document []byte) error {
-	comes, err := setting.take(s, document)
-	switch {
+	switch comes, err := setting.take(s, document); {
 	case err != nil && setting.essential:
 		return err
 	case err != nil:
@@ -132,8 +126,7 @@ func (s *settings) takeDocument(setting sourceSetting, document []byte) error {
 	return nil
 }
 
-// leaveOut notes why a setting is not imported. If the setting may restrict access, no later one that gives access is
-// imported either.
+// leaveOut notes why a setting is not imported. If it may restrict access, no later one that gives access comes.
 func (s *settings) leaveOut(setting sourceSetting, why string) {
 	s.lacksGuard = s.lacksGuard || setting.guards
 	s.note("This setting does not come. %s", why)
@@ -208,7 +201,6 @@ func leave(advice string) taker {
 	return func(*settings, []byte) (bool, error) { return false, sentence(advice) }
 }
 
-// takeVersioning takes the state of versioning. If the document has further options that weedd lacks, it notes that.
 func (s *settings) takeVersioning(document []byte) (comes bool, _ error) {
 	var d struct {
 		XMLName xml.Name `xml:"VersioningConfiguration"`
@@ -227,17 +219,13 @@ func (s *settings) takeVersioning(document []byte) (comes bool, _ error) {
 	return true, nil
 }
 
-// takeLock takes object lock, which implies versioning. It leaves out a default retention that weedd refuses.
 func (s *settings) takeLock(document []byte) (comes bool, _ error) {
 	var d struct {
 		XMLName           xml.Name `xml:"ObjectLockConfiguration"`
 		ObjectLockEnabled string
 	}
-	if err := xml.Unmarshal(document, &d); err != nil {
+	if err := xml.Unmarshal(document, &d); err != nil || d.ObjectLockEnabled != "Enabled" {
 		return false, err
-	}
-	if d.ObjectLockEnabled != "Enabled" {
-		return false, nil
 	}
 	change, err := buckets.Lock.Parse(document, &s.Bucket)
 	if err != nil {
@@ -248,73 +236,33 @@ func (s *settings) takeLock(document []byte) (comes bool, _ error) {
 	return true, nil
 }
 
-// takeACL imports the bucket's ACL if that is public-read, and the other settings allow it. A private ACL needs
-// nothing, and any other only gets a note. comes reports whether an ACL was imported.
 func (s *settings) takeACL(document []byte) (comes bool, _ error) {
-	acl, err := parseACL(document)
-	if err != nil {
-		return false, err
-	}
-	switch {
-	case acl == rights.Private:
-		return false, nil
-	case s.lacksGuard:
-		s.note("The ACL %s does not come, because a setting that restricts access does not.", acl)
-	case acl != rights.PublicRead: // the other ACLs admit different people at different stores
-		s.note("The ACL %s does not come. "+
-			"If you want it, set it after the import: weedd s3 bucket set %s --acl %[1]s", acl, s.Name)
-	case s.Ownership.Check(acl) == nil: // the ownership may turn ACLs off
-		s.ACL = acl
-	}
-	return s.ACL != rights.Private, nil
-}
-
-// parseACL returns the canned ACL that a document of the source stands for.
-func parseACL(document []byte) (rights.ACL, error) {
 	var d struct {
 		Owner    string   `xml:"Owner>ID"`
 		Grantees []string `xml:"AccessControlList>Grant>Grantee>ID"`
 	}
 	if err := xml.Unmarshal(document, &d); err != nil {
-		return rights.Private, err
+		return false, err
 	}
-	firstGrantee := cmp.Or(d.Grantees...)
-	owner := cmp.Or(d.Owner, firstGrantee) // Garage names no owner
+	owner := cmp.Or(d.Owner, cmp.Or(d.Grantees...)) // Garage names no owner
 	change, err := buckets.ACL.Parse(document, &metadata.Bucket{Owner: owner})
-	if err != nil {
-		return rights.Private, err
+	switch {
+	case err != nil || *change.ACL == rights.Private:
+		return false, err
+	case s.lacksGuard:
+		s.note("The ACL %s does not come, because a setting that restricts access does not.", *change.ACL)
+	case *change.ACL != rights.PublicRead: // the other ACLs admit different people at different stores
+		s.note("The ACL %s does not come. "+
+			"If you want it, set it after the import: weedd s3 bucket set %s --acl %[1]s", *change.ACL, s.Name)
+	case s.Ownership.Check(*change.ACL) == nil: // the ownership may turn ACLs off
+		s.ACL = *change.ACL
 	}
-	return *change.ACL, nil
+	return s.ACL != rights.Private, nil
 }
 
-// takeLifecycle takes the rules that weedd supports wholly. Leaving out a rule is safe, since fewer rules never delete
-// more in weedd.
+// takeLifecycle takes the rules that weedd supports wholly; fewer rules never delete more here. It parses each rule in
+// a document of its own, since the parser refuses a whole document for one bad rule.
 func (s *settings) takeLifecycle(document []byte) (comes bool, _ error) {
-	rules, err := s.supportedRules(document)
-	if err != nil {
-		return false, err
-	}
-	hasFilter := func(r s3rules.LifecycleRule) bool { return !r.WithoutFilter }
-	if slices.ContainsFunc(rules, hasFilter) { // a bucket cannot mix rules with and without a filter
-		for i := range rules {
-			rules[i].WithoutFilter = false
-		}
-	}
-	if err := s3rules.CheckLifecycle(rules); err != nil {
-		return false, err
-	}
-	if len(rules) == 0 {
-		return false, nil
-	}
-	s.Lifecycle = rules
-	s.noteRoutine("The rules rest until the import is finished. " +
-		"Then they count from the times that the objects had at the source.")
-	return true, nil
-}
-
-// supportedRules returns the lifecycle rules that can be imported, and notes why the others cannot. It parses each rule
-// in a document of its own, since the parser refuses a whole document for one bad rule.
-func (s *settings) supportedRules(document []byte) (rules []s3rules.LifecycleRule, _ error) {
 	var d struct {
 		XMLName xml.Name `xml:"LifecycleConfiguration"`
 		Rule    []struct {
@@ -324,30 +272,42 @@ func (s *settings) supportedRules(document []byte) (rules []s3rules.LifecycleRul
 		}
 	}
 	if err := xml.Unmarshal(document, &d); err != nil {
-		return nil, err
+		return false, err
 	}
 	refusalsByRule, err := lifecycle.FindOverruled(document)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
+	var rules []s3rules.LifecycleRule
 	for i, r := range d.Rule {
 		if r.Filter == nil && r.Prefix == nil { // Garage leaves out an empty filter
 			r.Text += "<Filter/>"
 		}
 		alone := "<LifecycleConfiguration><Rule>" + r.Text + "</Rule></LifecycleConfiguration>"
 		parsed, err := lifecycle.Parse([]byte(alone))
-		if err == nil && s.isMinIO {
-			err = refusalsByRule[i] // at MinIO, an earlier rule may keep what this one would delete here
+		if s.isMinIO {
+			err = cmp.Or(err, refusalsByRule[i]) // at MinIO, an earlier rule may keep what this one would delete here
 		}
 		if err != nil {
 			s.note("No part of this rule comes. %s The rule: %s", reason(err), r.Text)
 			continue
 		}
-		rule := parsed[0]
-		rule.ID = cmp.Or(r.ID, fmt.Sprint("imported-", i+1))
-		rules = append(rules, rule)
+		parsed[0].ID = cmp.Or(r.ID, fmt.Sprint("imported-", i+1))
+		rules = append(rules, parsed[0])
 	}
-	return rules, nil
+	hasFilter := func(r s3rules.LifecycleRule) bool { return !r.WithoutFilter }
+	if slices.ContainsFunc(rules, hasFilter) { // a bucket cannot mix rules with and without a filter
+		for i := range rules {
+			rules[i].WithoutFilter = false
+		}
+	}
+	if err := s3rules.CheckLifecycle(rules); err != nil || len(rules) == 0 {
+		return false, err
+	}
+	s.Lifecycle = rules
+	s.noteRoutine("The rules rest until the import is finished. " +
+		"Then they count from the times that the objects had at the source.")
+	return true, nil
 }
 
 func (s *settings) takeBlock(change metadata.UpdateBucket) error {
@@ -389,14 +349,11 @@ func (s *settings) takeWebsite(change metadata.UpdateBucket) error {
 	return nil
 }
 
-// takeEncryption imports the bucket's default encryption. If that is refused while weedd's encryption is off, it warns
-// that the bucket would be stored unencrypted.
 func (s *settings) takeEncryption(document []byte) (comes bool, _ error) {
 	bucket := s.Bucket
 	bucket.LikeMinIO = s.isMinIO // in such a bucket, the parser lets aws:kms stand for the store's key
 	change, err := buckets.Encryption.Parse(document, &bucket)
-	isEncryptionOff := s.ActiveKey.IsZero()
-	if err != nil && isEncryptionOff {
+	if err != nil && s.ActiveKey.IsZero() {
 		s.note("The source encrypts this bucket, but weedd would store it unencrypted. "+
 			"%s %s Do that before the import.", refusesSSE, reason(metadata.ErrEncryptionOff()))
 		return false, nil
@@ -408,8 +365,7 @@ func (s *settings) takeEncryption(document []byte) (comes bool, _ error) {
 	return true, nil
 }
 
-// updateOf returns the change that gives weedd's bucket b the source's settings, and whether b needs it. The settings
-// that belong to weedd's admins stay as they are in b.
+// updateOf returns the change that gives b the source's settings. It leaves alone what only admins of weedd set.
 func (s *settings) updateOf(b *metadata.Bucket) (change metadata.UpdateBucket, differs bool) {
 	wanted := s.Bucket
 	wanted.Owner, wanted.Grants, wanted.Quota = b.Owner, b.Grants, b.Quota

@@ -18,14 +18,9 @@ const newIDsOfLocked = "Versions get new ids. " +
 	"A program that stores them, as backup programs with locks may, will not find its versions by them. " +
 	"Try it with weedd, including a restore, before you remove the old server."
 
-// noteHabits notes how the source behaves differently from weedd, apart from the bucket's settings.
+// noteHabits notes how the source behaves differently from weedd, apart from the bucket's settings. A source that
+// refuses these requests gets no note.
 func (s *settings) noteHabits(ctx context.Context, source *Source) {
-	s.noteNewIDs()
-	s.takeOrigins(ctx, source)
-	s.noteOpenUploads(ctx, source)
-}
-
-func (s *settings) noteNewIDs() {
 	if s.Lock != nil {
 		s.topic = LockTopic
 		s.note(newIDsOfLocked)
@@ -33,27 +28,15 @@ func (s *settings) noteNewIDs() {
 		s.topic = "versioning"
 		s.note("Versions get new ids. An application that has stored ids will not find its versions by them.")
 	}
-}
-
-// takeOrigins finds out whether the source admits web pages of every origin. A bucket from MinIO keeps the answer as a
-// setting. For another source the operator gets a note, unless CORS rules come.
-func (s *settings) takeOrigins(ctx context.Context, source *Source) {
 	if s.isMinIO {
 		s.NamedOriginsOnly = !source.allowsEveryOrigin(ctx)
-		return
-	}
-	if len(s.CORS) == 0 && source.allowsEveryOrigin(ctx) {
+	} else if len(s.CORS) == 0 && source.allowsEveryOrigin(ctx) {
 		s.topic = "CORS"
 		s.note("The source allows every origin, and that does not come. " +
 			"If web pages use the bucket, give it rules after the import: weedd s3 bucket set BUCKET --cors FILE")
 	}
-}
-
-// noteOpenUploads notes if the source has uploads that are not completed. A source that refuses to tell gets no note.
-func (s *settings) noteOpenUploads(ctx context.Context, source *Source) {
 	var open struct{ Upload []struct{} }
-	err := source.Get(ctx, "", url.Values{"uploads": {""}}, &open)
-	if err == nil && len(open.Upload) > 0 {
+	if source.Get(ctx, "", url.Values{"uploads": {""}}, &open) == nil && len(open.Upload) > 0 {
 		s.topic = "uploads"
 		// MinIO lists those of all buckets.
 		s.note("The source has uploads that are not completed, in this bucket or another. These do not come.")

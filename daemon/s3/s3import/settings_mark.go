@@ -28,44 +28,36 @@ func (s *settings) begin(
 	return b, err
 }
 
-// markNotes tells the operator whether weedd's bucket is marked as like MinIO, and what follows from that. stored is
-// that bucket, or nil if it is not created yet.
+// markNotes says which of MinIO's habits weedd's bucket has. stored is nil until that bucket is created.
 func (s *settings) markNotes(stored *admincall.ImportedBucket) []Note {
-	switch {
-	case !s.isMinIO:
+	if !s.isMinIO {
 		return nil
-	case stored == nil:
-		return s.notesWithMark("The bucket gets this mark, unless a master has 0.5.0.")
-	case stored.LikeMinIO:
-		return s.notesWithMark("The bucket has this mark.")
 	}
-	return s.notesWithoutMark()
-}
-
-// notesWithMark returns the notes for a bucket that is like MinIO. The first note begins with the sentence opening.
-func (s *settings) notesWithMark(opening string) []Note {
-	notes := []Note{routine(markTopic, opening+" With it, keys lose their leading slashes, and ACLs are ignored. "+
+	if stored != nil && !stored.LikeMinIO {
+		notes := []Note{UnmarkedNote(s.Name)}
+		if s.NamedOriginsOnly {
+			notes = append(notes, notice("CORS", "The source restricts the origins of web pages. "+
+				"Name yours in s3.cors_origins before you mark the bucket, or all may send signed requests."))
+		}
+		return notes
+	}
+	mark := "The bucket has this mark."
+	if stored == nil {
+		mark = "The bucket gets this mark, unless a master has 0.5.0."
+	}
+	notes := []Note{routine(markTopic, mark+" With it, keys lose their leading slashes, and ACLs are ignored. "+
 		"A replica needs its own mark. "+
 		"Unlike MinIO, weedd refuses an empty versionId, SSE-KMS while its encryption is off, "+
 		"a legal hold without PutObjectLegalHold, x-amz-* headers other than ACLs and fields of forms that are not "+
 		"signed, and unsigned links with response-* other than for an attachment.")}
-	if len(s.CORS) > 0 { // the bucket's own rules decide about origins
-		return notes
-	}
-	if s.NamedOriginsOnly {
-		return append(notes, notice("CORS", "The source restricts the origins of web pages, "+
+	switch {
+	case len(s.CORS) > 0: // the bucket's own rules decide about origins
+	case s.NamedOriginsOnly:
+		notes = append(notes, notice("CORS", "The source restricts the origins of web pages, "+
 			"so the import opens none. Name yours in s3.cors_origins."))
-	}
-	return append(notes, routine("CORS", "By default, web pages of any origin may send signed requests. "+
-		"For unsigned ones, name the origins in s3.cors_origins."))
-}
-
-// notesWithoutMark returns the notes for a bucket from MinIO that could not be marked.
-func (s *settings) notesWithoutMark() []Note {
-	notes := []Note{UnmarkedNote(s.Name)}
-	if s.NamedOriginsOnly {
-		notes = append(notes, notice("CORS", "The source restricts the origins of web pages. "+
-			"Name yours in s3.cors_origins before you mark the bucket, or all may send signed requests."))
+	default:
+		notes = append(notes, routine("CORS", "By default, web pages of any origin may send signed requests. "+
+			"For unsigned ones, name the origins in s3.cors_origins."))
 	}
 	return notes
 }

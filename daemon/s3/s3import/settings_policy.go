@@ -14,9 +14,7 @@ import (
 	"weedd/daemon/s3/minio/miniopolicy"
 )
 
-// takePolicy imports the bucket's policy; comes reports whether any of it is imported. It takes each statement wholly,
-// or not at all. If a denial cannot be taken, no allowance is. MinIO applies a bucket's policy only to visitors, the
-// clients without a key, so its statements may get a condition that limits them to those.
+// takePolicy takes each statement wholly, or not at all. If a denial cannot come, no allowance does.
 func (s *settings) takePolicy(document []byte) (comes bool, _ error) {
 	statements, err := statementsOf(document)
 	if err != nil {
@@ -37,50 +35,37 @@ func (s *settings) takePolicy(document []byte) (comes bool, _ error) {
 			return false, err
 		}
 	}
-	hasChanged := mustLimitToVisitors || len(taken.all) < len(statements)
-	if hasChanged {
+	if mustLimitToVisitors || len(taken.all) < len(statements) {
 		document = policyOf(taken.all...)
 	}
-	if err := s.setPolicy(document); err != nil {
+	if _, err := policy.Parse(s.Name, string(document)); err != nil {
 		return false, err
 	}
+	if len(document) > policy.MaxSize {
+		return false, sentence(fmt.Sprintf("It has %d bytes; the limit is %d.", len(document), policy.MaxSize))
+	}
+	s.Policy = string(document)
 	s.publicLeft -= countPublic(taken.all)
 	s.noteNewAccess(taken.hasAllowance(), mustLimitToVisitors)
 	return true, nil
 }
 
-// setPolicy makes a document the bucket's policy, unless weedd would refuse it.
-func (s *settings) setPolicy(document []byte) error {
-	if _, err := policy.Parse(s.Name, string(document)); err != nil {
-		return err
-	}
-	if len(document) > policy.MaxSize {
-		return sentence(fmt.Sprintf("It has %d bytes; the limit is %d.", len(document), policy.MaxSize))
-	}
-	s.Policy = string(document)
-	return nil
-}
-
-// readAsMinIO returns statements that give visitors, the clients without a key, what the originals give them at MinIO.
-// It notes the rights that visitors lose. It returns the originals themselves if they may stay. Otherwise it returns a
-// translation, and isForVisitors says that the caller must limit that to visitors.
+// readAsMinIO returns statements that give visitors, the clients without a key, what the originals give them at MinIO,
+// and notes what they lose. Unless these are the originals, isForVisitors tells the caller to limit them to visitors.
 //
 // The originals may stay if they only allow, treat all callers alike, and give no more here than at MinIO. A key then
 // gains only what it could have by not signing. They are not limited to visitors, because the limit is a condition, and
 // "mc anonymous set none" reports success without removing a statement that has one.
 func (s *settings) readAsMinIO(originals []json.RawMessage) (_ []json.RawMessage, isForVisitors bool) {
 	visitors := miniopolicy.ForVisitors(s.Name, originals)
-	hasLock := s.Lock != nil
-	s.losses = visitors.Losses(hasLock)
+	s.losses = visitors.Losses(s.Lock != nil)
 	for _, loss := range s.losses { // each gets a note, since the check of access shows only the first few
 		s.noteRoutine("Visitors lose a right: " + strings.TrimSuffix(loss, ".") + ".")
 	}
-	needsTranslation := !visitors.MayStay || slices.ContainsFunc(originals, isAboutCaller)
-	if needsTranslation {
+	if !visitors.MayStay || slices.ContainsFunc(originals, isAboutCaller) {
 		return visitors.Statements, true
 	}
-	lacksActionsForVersions := len(visitors.Lacking) > 0
-	if s.Versioning != metadata.Unversioned && lacksActionsForVersions {
+	if s.Versioning != metadata.Unversioned && len(visitors.Lacking) > 0 {
 		s.noteClosedVersions(strings.Join(visitors.Lacking, ", "))
 	}
 	return originals, false
@@ -164,35 +149,26 @@ func (s *settings) noteClosedVersions(lacking string) {
 // forVisitors limits statements to anonymous requests, since MinIO applies a bucket's policy only to those. The
 // allowances need the limit as well as the denials. Otherwise a key without rights would get what visitors are denied.
 func forVisitors(statements []json.RawMessage) (limited []json.RawMessage, _ error) {
+	const operator, key = "Null", "aws:userid"
 	for _, text := range statements {
-		statement, err := withVisitorCondition(text)
-		if err != nil {
+		// The statement is decoded twice: elements keeps all of it, and parsed opens its Condition for the change.
+		var elements map[string]json.RawMessage
+		var parsed struct {
+			Condition map[string]map[string]json.RawMessage
+		}
+		parsed.Condition = map[string]map[string]json.RawMessage{operator: {}} // Unmarshal adds to it
+		if err := cmp.Or(json.Unmarshal(text, &elements), json.Unmarshal(text, &parsed)); err != nil {
 			return nil, err
 		}
+		if parsed.Condition[operator][key] != nil {
+			return nil, sentence("MinIO and weedd differ on whether a visitor has an " + key + ".")
+		}
+		parsed.Condition[operator][key] = json.RawMessage(`"true"`)
+		elements["Condition"], _ = json.Marshal(parsed.Condition) // all was read as JSON
+		statement, _ := json.Marshal(elements)
 		limited = append(limited, statement)
 	}
 	return limited, nil
-}
-
-// withVisitorCondition adds to a statement the condition that only anonymous requests meet: aws:userid is null.
-func withVisitorCondition(text json.RawMessage) (json.RawMessage, error) {
-	const operator, key = "Null", "aws:userid"
-	// The statement is decoded twice: elements keeps all of it as it is, and parsed opens its Condition for the change.
-	var elements map[string]json.RawMessage
-	var parsed struct {
-		Condition map[string]map[string]json.RawMessage // by operator, and then by key
-	}
-	parsed.Condition = map[string]map[string]json.RawMessage{operator: {}} // Unmarshal adds to it
-	if err := cmp.Or(json.Unmarshal(text, &elements), json.Unmarshal(text, &parsed)); err != nil {
-		return nil, err
-	}
-	if parsed.Condition[operator][key] != nil {
-		return nil, sentence("MinIO and weedd differ on whether a visitor has an " + key + ".")
-	}
-	parsed.Condition[operator][key] = json.RawMessage(`"true"`)
-	elements["Condition"], _ = json.Marshal(parsed.Condition) // all was read as JSON
-	statement, _ := json.Marshal(elements)
-	return statement, nil
 }
 
 var aboutCaller = regexp.MustCompile(`(?i)\$\{|"aws:user(id|name)"`)
@@ -201,8 +177,7 @@ var aboutCaller = regexp.MustCompile(`(?i)\$\{|"aws:user(id|name)"`)
 // it could give keys here what it gives nobody at MinIO.
 func isAboutCaller(statement json.RawMessage) bool { return aboutCaller.Match(statement) }
 
-// noteNewAccess notes how the imported policy may admit other callers here than at the source. isForVisitors says that
-// its statements were limited to anonymous requests.
+// noteNewAccess notes how the imported policy may admit other callers here than at the source.
 func (s *settings) noteNewAccess(hasAllowance, isForVisitors bool) {
 	if miniopolicy.DependsOnConnection(s.Policy) {
 		s.note("It %s", miniopolicy.ProxyWarning)
@@ -246,9 +221,7 @@ func policyOf(statements ...json.RawMessage) []byte {
 	return document
 }
 
-// checkStatement refuses a statement that weedd cannot evaluate, or that may allow more here than at the source. An
-// allowance for named users may, since their names can belong to other keys here. A denial for named users passes, with
-// a note unless the source is MinIO.
+// checkStatement refuses a statement that weedd cannot evaluate, or that may allow more here than at the source.
 func (s *settings) checkStatement(text json.RawMessage) error {
 	parsed, err := policy.Parse(s.Name, string(policyOf(text)))
 	if err != nil {
@@ -259,16 +232,13 @@ func (s *settings) checkStatement(text json.RawMessage) error {
 			return sentence(err.Error() + ".")
 		}
 	}
-	users := strings.Join(parsed.Keys(), ", ")
-	if users == "" {
-		return nil
-	}
-	if !parsed.Statements[0].Deny {
+	switch users := strings.Join(parsed.Keys(), ", "); {
+	case users == "":
+	case !parsed.Statements[0].Deny:
 		return sentence("It allows something to " + users + ", " +
 			"and keys of these names may belong to somebody else here. " +
 			"If they are right, put it again after the import.")
-	}
-	if !s.isMinIO {
+	case !s.isMinIO:
 		s.note("A denial names %s. It applies only to keys that have these names when the import is finished.", users)
 	}
 	return nil

@@ -29,8 +29,7 @@ type Source struct {
 	customerKeys []*customerkey.Key // with which its objects may be encrypted
 }
 
-// OpenSource returns a source without sending a request. If o names no bucket, the source stands for the whole server.
-// The caller must call Close.
+// OpenSource sends no request yet. If o names no bucket, the source is the whole server. The caller must call Close.
 func OpenSource(o s3client.Options) (*Source, error) {
 	o.ReadOnly = true
 	client, err := s3client.New(o)
@@ -63,7 +62,6 @@ func (s *Source) Get(ctx context.Context, key string, query url.Values, document
 	})
 }
 
-// getOnce is one attempt of Get.
 func (s *Source) getOnce(ctx context.Context, key string, query url.Values, document any) error {
 	request := s3client.Request{Method: http.MethodGet, Key: key, Query: query}
 	raw, wantsBytes := document.(*[]byte)
@@ -72,11 +70,10 @@ func (s *Source) getOnce(ctx context.Context, key string, query url.Values, docu
 		return s.outcome(err)
 	}
 	resp, err := s.client.Send(ctx, request)
-	if err != nil {
-		return s.outcome(err)
+	if err == nil {
+		defer resp.Body.Close()
+		*raw, err = io.ReadAll(io.LimitReader(resp.Body, maxSetting))
 	}
-	defer resp.Body.Close()
-	*raw, err = io.ReadAll(io.LimitReader(resp.Body, maxSetting))
 	return s.outcome(err)
 }
 
@@ -101,12 +98,20 @@ func AskAdmin(ctx context.Context, server s3client.Options, call string, query u
 	return answer, err
 }
 
-// identify fails if the source's address leads to weedd's own copy of the bucket, since an import would then compare
-// that copy with itself. weedd marks such a bucket with a header, so identify first reads the bucket's headers into
-// s.usual. finished is when weedd's copy was finished, or zero.
+// identify fails if the source's address leads to weedd's own copy of the bucket, which weedd marks with a header. It
+// sets s.usual to the bucket's headers, even from a refusal. finished is when weedd's copy was finished, or zero.
 func (s *Source) identify(ctx context.Context, finished time.Time) error {
-	if err := s.readUsualHeaders(ctx); err != nil {
+	if _, err := s.document(ctx, "versioning"); err != nil { // the client learns the region only from a GET
+		return fmt.Errorf("read its versioning: %w", s.Explain(err))
+	}
+	resp, err := s.Send(ctx, s3client.Request{Method: http.MethodHead})
+	if isTransient(err) {
 		return err
+	}
+	s.usual = refusalOf(err).Header
+	if err == nil {
+		resp.Body.Close()
+		s.usual = resp.Header
 	}
 	switch {
 	case s.usual.Get("X-Weedd-Importing") != "":
@@ -115,25 +120,6 @@ func (s *Source) identify(ctx context.Context, finished time.Time) error {
 			"let it lead to the old server until the import is finished")
 	case s.usual.Get("X-Weedd-Imported") == finished.UTC().Format(time.RFC3339Nano):
 		return errors.New("the source's address now leads to this weedd; give --compare an address of the old server")
-	}
-	return nil
-}
-
-// readUsualHeaders sets s.usual to the headers of the source's answer to a HEAD of the bucket. A refusal serves too.
-func (s *Source) readUsualHeaders(ctx context.Context) error {
-	// A GET comes first, since the client learns the bucket's region only from the answer to a GET.
-	if _, err := s.document(ctx, "versioning"); err != nil {
-		return fmt.Errorf("read its versioning: %w", s.Explain(err))
-	}
-	resp, err := s.Send(ctx, s3client.Request{Method: http.MethodHead})
-	switch {
-	case err == nil:
-		resp.Body.Close()
-		s.usual = resp.Header
-	case isTransient(err):
-		return err
-	default:
-		s.usual = refusalOf(err).Header
 	}
 	return nil
 }

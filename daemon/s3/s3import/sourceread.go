@@ -13,9 +13,8 @@ import (
 	"weedd/daemon/s3/targets/s3client"
 )
 
-// open asks for a version, and fails with errChanged unless the answer is about that version as it was listed. So all
-// answers for one version fit together. query has the names and values of further parameters. The caller closes the
-// body.
+// open asks for a version, with further names and values for the query. It fails with errChanged unless the answer is
+// about the version as it was listed. So all answers for one version fit together. The caller closes the body.
 func (s *Source) open(
 	ctx context.Context, method string, o *metadata.Object, header http.Header, query ...string,
 ) (*http.Response, error) {
@@ -24,29 +23,20 @@ func (s *Source) open(
 	if err != nil {
 		return nil, s.ofVersion(err)
 	}
-	if isRewritten(o, resp.Header) || s.etagOf(resp) != o.ETag {
+	modified, dateErr := http.ParseTime(resp.Header.Get("Last-Modified"))
+	isRewritten := !hasID(o) && dateErr == nil && modified.Sub(o.Modified).Abs() >= time.Second
+	if isRewritten || s.etagOf(resp) != o.ETag {
 		resp.Body.Close()
 		return nil, errChanged
 	}
 	return resp, nil
 }
 
-// isRewritten reports whether the time in an answer shows that the source has written an object anew since it was
-// listed. A version with an id is never written anew.
-func isRewritten(listed *metadata.Object, answer http.Header) bool {
-	modified, err := http.ParseTime(answer.Get("Last-Modified"))
-	if err != nil || hasID(listed) {
-		return false
-	}
-	return modified.Sub(listed.Modified).Abs() >= time.Second // a header has only whole seconds
-}
-
 func unquoted(etag string) string { return strings.Trim(etag, `"`) }
 
 var withChecksum = http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
 
-// head returns the source's answer about a version, with its body closed. It retries after transient failures. If a
-// HEAD is refused, it asks again by GET, to learn why.
+// head returns the source's answer about a version, with its body closed. It retries after transient failures.
 func (s *Source) head(ctx context.Context, method string, o *metadata.Object, query ...string) (*http.Response, error) {
 	resp, err := fetch(ctx, func() (*http.Response, error) { return s.open(ctx, method, o, withChecksum, query...) })
 	if lacksCode(method, err) {
@@ -60,12 +50,10 @@ func (s *Source) head(ctx context.Context, method string, o *metadata.Object, qu
 
 // lacksCode reports whether the source has refused a HEAD for good. Such an answer has no body, and so no error code.
 func lacksCode(method string, err error) bool {
-	isRefusedForGood := refusalOf(err).Status != 0 && !isTransient(err)
-	return method == http.MethodHead && isRefusedForGood
+	return method == http.MethodHead && refusalOf(err).Status != 0 && !isTransient(err)
 }
 
-// current returns the object that the source serves for a key, and the headers of that answer. The object is nil if the
-// key is missing or deleted. If a HEAD is refused, current asks again by GET, to learn why.
+// current returns the object that the source serves for a key, or nil if it has none, and the headers of that answer.
 func (s *Source) current(ctx context.Context, method, key string) (*metadata.Object, http.Header, error) {
 	request := s3client.Request{Method: method, Key: key}
 	resp, err := fetch(ctx, func() (*http.Response, error) { return s.sendWithKeys(ctx, request) })
@@ -86,23 +74,20 @@ func (s *Source) current(ctx context.Context, method, key string) (*metadata.Obj
 // span is some bytes of a version.
 type span struct{ start, size int64 }
 
-// read opens a span of a version. It asks for the checksum only if the span is the whole version. The caller closes the
-// body.
+// read opens a span of a version. It asks for the checksum only of a whole version. The caller closes the body.
 func (s *Source) read(ctx context.Context, o *metadata.Object, wanted span) (*download, error) {
 	if wanted.size == 0 && o.Size > 0 { // an empty part, which no range can name
 		return &download{Response: &http.Response{Body: http.NoBody}}, nil
 	}
 	header := withChecksum
 	if wanted.size < o.Size {
-		lastByte := wanted.start + wanted.size - 1
-		header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", wanted.start, lastByte)}}
+		header = http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", wanted.start, wanted.start+wanted.size-1)}}
 	}
 	resp, err := s.open(ctx, http.MethodGet, o, header)
 	if err != nil {
 		return nil, err
 	}
-	statesLength := resp.ContentLength >= 0
-	if statesLength && resp.ContentLength != wanted.size {
+	if resp.ContentLength >= 0 && resp.ContentLength != wanted.size {
 		resp.Body.Close()
 		err := fmt.Errorf("the source sends %d bytes in place of %d", resp.ContentLength, wanted.size)
 		return nil, &sourceError{error: err}
@@ -135,8 +120,6 @@ type download struct {
 	wantedSum []byte
 }
 
-// Read reads from the body, reports the progress, and verifies the checksum with the last bytes. A body that breaks off
-// gives a transient error of the source.
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.Body.Read(p)
 	d.left -= int64(n)

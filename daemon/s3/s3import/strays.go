@@ -44,8 +44,7 @@ type strays struct {
 	listed       listingSize // of the source's whole listing, once that is known
 }
 
-// add lets a stray wait for a decision. To bound the memory, it settles the waiting ones once maxStrays have come since
-// the last time.
+// add lets a stray wait for a decision. To bound the memory, it settles the waiting ones after each maxStrays.
 func (s *strays) add(ctx context.Context, o *metadata.Object) error {
 	s.waiting[refOf(o)] = *o
 	if len(s.waiting) < s.undecided+maxStrays {
@@ -86,20 +85,16 @@ func (s *strays) listedLate(o *metadata.Object) {
 // source has but has not listed, unless the pass only counts.
 func (s *strays) finish(ctx context.Context) error {
 	const hasEnded = true
-	if err := s.settle(ctx, hasEnded); err != nil {
-		return err
-	}
-	if s.unlisted > 0 && !s.CountOnly {
+	err := s.settle(ctx, hasEnded)
+	if err == nil && s.unlisted > 0 && !s.CountOnly {
 		const noDetail = ""
 		s.noteMany(Unlisted, int64(s.unlisted), &s.example, noDetail)
 	}
-	return nil
+	return err
 }
 
-// settle decides about the waiting strays: the versions of weedd that the source has not listed. If removing them would
-// be a mass removal, all stay. Otherwise it removes those that the source has lost, and leaves the others to
-// settlePresent. Only those that are still undecided go on waiting. hasEnded says that the source's listing has reached
-// its end.
+// settle decides about the waiting strays. If removing them would be a mass removal, all stay. Otherwise it removes
+// those that the source has lost, and leaves the others to settlePresent. hasEnded says that the listing has ended.
 func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 	if len(s.waiting) > 0 && s.BeforeRemoval != nil {
 		if err := s.BeforeRemoval(); err != nil {
@@ -123,12 +118,9 @@ func (s *strays) settle(ctx context.Context, hasEnded bool) error {
 	return ctx.Err()
 }
 
-// settlePresent decides about the strays that the source still has, although it has not listed them; present has them
-// by key. hasEnded says that the source's listing has reached its end.
-//
-// Such a stray may have moved: its place in the key's history has changed, so weedd has imported it a second time. Only
-// the whole listing shows which copy is right. So while the listing goes on, a stray with a second copy is returned as
-// undecided. After the end, it is removed if another copy stays. All other strays stay, and count as unlisted.
+// settlePresent decides about the strays that the source has but has not listed, by key. Such a stray may have moved in
+// its key's history, so that weedd has imported it twice. Only the whole listing shows which copy is right. So until
+// its end, a stray with a second copy is undecided; afterwards it is removed if another copy stays.
 func (s *strays) settlePresent(
 	ctx context.Context, present map[string][]metadata.Object, hasEnded bool,
 ) (undecided map[versionRef]metadata.Object, _ error) {
@@ -147,20 +139,13 @@ func (s *strays) settlePresent(
 				s.start(ctx, &o, func() error { return s.remove(ctx, &o) })
 			case mayHaveMoved && len(undecided) < maxUndecided:
 				undecided[refOf(&o)] = o
-			default:
-				s.countAsUnlisted(o)
+			case !s.named[key]:
+				s.unlisted++
+				s.example = o
 			}
 		}
 	}
 	return undecided, nil
-}
-
-// countAsUnlisted counts a stray that the source has but has not listed, unless the operator has named its key.
-func (s *strays) countAsUnlisted(o metadata.Object) {
-	if !s.named[o.Key] {
-		s.unlisted++
-		s.example = o
-	}
 }
 
 // removeGone removes the waiting strays that the source has lost, or has replaced by a delete marker. It waits for all
@@ -173,17 +158,16 @@ func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 			s.start(ctx, &o, func() error { return s.bring(ctx, marker, &o) })
 			continue
 		}
-		if o.Version == metadata.NullVersion {
-			// The source must be asked for the id null, which a copy from before the bucket's versioning lacks.
-			o.SourceID = string(o.Version)
-		}
 		s.start(ctx, &o, func() error {
-			gone, err := s.isGone(ctx, &o)
-			if err != nil {
+			switch gone, err := s.isGone(ctx, &o); {
+			case err != nil:
 				return err
-			}
-			if gone {
-				return s.removeLost(ctx, &o)
+			case gone && s.wasUndeletable(&o):
+				s.note(Failed, &o, "the source has lost it despite its retention in the mode COMPLIANCE; "+
+					"weedd keeps its copy")
+				return nil
+			case gone:
+				return s.remove(ctx, &o)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -195,60 +179,38 @@ func (s *strays) removeGone(ctx context.Context) map[string][]metadata.Object {
 	return present
 }
 
-// removeLost removes a version that the source has lost. If no client can have deleted it there, weedd keeps its copy.
-func (s *strays) removeLost(ctx context.Context, o *metadata.Object) error {
-	if s.wasUndeletable(o) {
-		s.note(Failed, o, "the source has lost it despite its retention in the mode COMPLIANCE; "+
-			"weedd keeps its copy")
-		return nil
-	}
-	return s.remove(ctx, o)
-}
-
 // wasUndeletable reports whether no client of the source can have deleted a version.
 func (s *strays) wasUndeletable(o *metadata.Object) bool {
 	retention := o.Meta.Lock.Retention
 	return retention.Mode == metadata.Compliance && retention.Until.After(s.Source.client.Now())
 }
 
-// isGone asks the source for a version, and reports whether the source confirms that it has lost it. It returns
-// errStrayStays if weedd lacks the source's id of the version, and so cannot ask.
+// isGone reports whether the source confirms that it has lost a version. It asks by GET, because only a body tells
+// a missing version from a missing bucket, or from a proxy that has lost its server.
 func (s *strays) isGone(ctx context.Context, o *metadata.Object) (bool, error) {
-	if hasID(o) && o.SourceID == "" {
+	if o.Version == metadata.NullVersion {
+		o.SourceID = string(o.Version) // the stored one has no id if it came before the bucket got versioning
+	} else if hasID(o) && o.SourceID == "" {
 		// It was restored from a backup, which lacks the source's id, so the source cannot be asked.
 		return false, errStrayStays
 	}
-	err := s.Source.readFirstByte(ctx, o)
-	switch {
-	case err == nil, provesExistence(err):
+	err := Repeat(ctx, func() error {
+		firstByte := http.Header{"Range": {"bytes=0-0"}}
+		request := s3client.Request{Method: http.MethodGet, Key: o.Key, Query: versionQuery(o), Header: firstByte}
+		_, err := s.Source.client.Do(ctx, request, nil)
+		return s.Source.outcome(err)
+	})
+	switch kind := kindOf(err); {
+	// These errors show that the version exists: as a marker, empty, encrypted with a client's key, or archived.
+	case err == nil, isMarker(err), s3client.HasCode(err, "InvalidRange"), kind == CustomerKey, kind == Archived:
 		return false, nil
-	case o.DeleteMarker && s3client.HasCode(err, "NoSuchKey"):
-		// SeaweedFS gives this answer also for a marker that it has, so a listing of the key decides.
+	case o.DeleteMarker && s3client.HasCode(err, "NoSuchKey"): // SeaweedFS says so also of markers that it has
 		listed, err := s.mayBeListed(ctx, o)
 		return !listed, err
 	case isMissing(err):
 		return true, nil
 	}
 	return false, err
-}
-
-// readFirstByte tries to read a version. It asks by GET, because only the body of a refusal tells a missing version
-// from a missing bucket, or from a proxy that has lost its server.
-func (s *Source) readFirstByte(ctx context.Context, o *metadata.Object) error {
-	return Repeat(ctx, func() error {
-		firstByte := http.Header{"Range": {"bytes=0-0"}}
-		request := s3client.Request{Method: http.MethodGet, Key: o.Key, Query: versionQuery(o), Header: firstByte}
-		_, err := s.client.Do(ctx, request, nil)
-		return s.outcome(err)
-	})
-}
-
-// provesExistence reports whether an error of readFirstByte shows that the source has the version: as a delete marker,
-// as an empty object, encrypted with a client's key, or in an archive.
-func provesExistence(err error) bool {
-	isEmpty := s3client.HasCode(err, "InvalidRange")
-	kind := kindOf(err)
-	return isMarker(err) || isEmpty || kind == CustomerKey || kind == Archived
 }
 
 // mayBeListed reports whether the source's listing of o's key has the version o. In doubt it reports true.
@@ -261,8 +223,7 @@ func (s *strays) mayBeListed(ctx context.Context, o *metadata.Object) (listed bo
 			return true, err
 		}
 		// If the source has begun to list a key a second time, the listing skips the rest of that key's versions.
-		mayLackVersions := len(ofKey.restarted) > 0
-		if mayLackVersions || slices.ContainsFunc(versions, isWanted) {
+		if len(ofKey.restarted) > 0 || slices.ContainsFunc(versions, isWanted) {
 			listed = true
 		}
 	}

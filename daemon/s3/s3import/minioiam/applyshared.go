@@ -22,30 +22,9 @@ type storedShared struct {
 
 func (r *run) admin() manage.Admin { return manage.Admin{Store: r.store, Caller: admin} }
 
-// readNaming reads the store's policies and groups, and returns which names they have taken. It returns nil if weedd
-// 0.5.0 has begun this import. That release gave each key copies of its policies instead of named policies and groups,
-// and the import goes on in that form.
+// readNaming reads the store's policies and groups, and returns their names. It returns nil if weedd 0.5.0 has begun
+// this import, which then goes on in that release's form: each key gets copies of its policies.
 func (r *run) readNaming(ctx context.Context, keys []plannedKey) (*naming, error) {
-	names, err := r.readShared(ctx)
-	if err != nil {
-		return nil, err
-	}
-	hasImportedShared := len(names.policies.imported)+len(names.groups.imported) > 0 // 0.5.0 imported none
-	if hasImportedShared {
-		return names, nil
-	}
-	isBegunByOldRelease, err := r.hasKeyWithCopies(ctx, keys)
-	if err != nil {
-		return nil, err
-	}
-	if isBegunByOldRelease {
-		return nil, nil
-	}
-	return names, nil
-}
-
-// readShared reads the store's policies and groups into r.shared, and returns their names.
-func (r *run) readShared(ctx context.Context) (*naming, error) {
 	policies, err := r.admin().Policies(ctx)
 	if err != nil {
 		return nil, err
@@ -64,13 +43,17 @@ func (r *run) readShared(ctx context.Context) (*naming, error) {
 		r.shared.groups[g.Name] = g
 		names.groups.add(g.Name, g.Imported, r.Source)
 	}
+	if len(names.policies.imported)+len(names.groups.imported) > 0 { // 0.5.0 imported none
+		return names, nil
+	}
+	if isOld, err := r.hasKeyWithCopies(ctx, keys); isOld || err != nil {
+		return nil, err
+	}
 	return names, nil
 }
 
 func newNames() names { return names{imported: map[string]string{}, taken: map[string]bool{}} }
 
-// add notes that the store has a policy or a group of this name. If that was imported from source, add also notes which
-// of MinIO's it stands for.
 func (n *names) add(name string, origin metadata.Imported, source string) {
 	n.taken[name] = true
 	if origin.Source == source && origin.Name != "" {
@@ -78,9 +61,7 @@ func (n *names) add(name string, origin metadata.Imported, source string) {
 	}
 }
 
-// hasKeyWithCopies reports whether the store has a key from this source with policies of its own, as weedd 0.5.0 made
-// them. keys are those of the export. A key without the source's tag counts if it has the form that 0.5.0 gave it, and
-// either the export has its name or buckets have come from this source and from no other.
+// hasKeyWithCopies reports whether the store has a key from this source with policies of its own, as 0.5.0 made them.
 func (r *run) hasKeyWithCopies(ctx context.Context, keys []plannedKey) (bool, error) {
 	inExport := map[string]bool{}
 	for _, planned := range keys {
@@ -122,8 +103,6 @@ func (r *run) applyShared(ctx context.Context, s *shared) error {
 	return nil
 }
 
-// applyPolicy adds or updates a named policy, if compare says so, and reports it. nameAtMinIO may differ from the
-// planned name. The policy counts as stale if it stays different from the source's.
 func (r *run) applyPolicy(ctx context.Context, nameAtMinIO string, planned metadata.NamedPolicy) error {
 	stored := r.shared.policies[planned.Name]
 	origin := metadata.Imported{Source: r.Source, Name: nameAtMinIO, Digest: digestOfPolicy(planned)}
@@ -137,8 +116,7 @@ func (r *run) applyPolicy(ctx context.Context, nameAtMinIO string, planned metad
 	}
 	_, err := r.admin().ChangePolicy(ctx, planned.Name, manage.Put, func(now *metadata.NamedPolicy) error {
 		// A new revision that has the planned origin is this same change, made already.
-		isChangedByOther := now.Revision != stored.Revision && now.Imported != origin
-		if isChangedByOther {
+		if now.Revision != stored.Revision && now.Imported != origin {
 			return errMeanwhile
 		}
 		now.Text, now.Original, now.Imported = planned.Text, planned.Original, origin
@@ -147,14 +125,12 @@ func (r *run) applyPolicy(ctx context.Context, nameAtMinIO string, planned metad
 	return err
 }
 
-// applyGroup adds or updates a group, if compare says so, and reports it. nameAtMinIO may differ from the planned name.
-// The group counts as stale if it stays different from the source's, or if one of its policies does.
 func (r *run) applyGroup(ctx context.Context, nameAtMinIO string, planned metadata.Group) error {
 	stored := r.shared.groups[planned.Name]
 	origin := metadata.Imported{Source: r.Source, Name: nameAtMinIO, Digest: digestOfGroup(planned)}
 	report := r.compare("group", planned.Name, origin, stored.Imported, digestOfGroup(stored))
 	r.result.Groups = append(r.result.Groups, report)
-	if report.Outcome == Exists || containsAny(r.shared.stalePolicies, planned.Attached) {
+	if report.Outcome == Exists || r.shared.hasStale(planned.Attached, nil) {
 		r.shared.staleGroups = append(r.shared.staleGroups, planned.Name)
 	}
 	if r.DryRun || !report.isAddedOrUpdated() {
@@ -162,8 +138,7 @@ func (r *run) applyGroup(ctx context.Context, nameAtMinIO string, planned metada
 	}
 	_, err := r.admin().ChangeGroup(ctx, planned.Name, manage.Put, func(now *metadata.Group) error {
 		// A new revision that has the planned origin is this same change, made already.
-		isChangedByOther := now.Revision != stored.Revision && now.Imported != origin
-		if isChangedByOther {
+		if now.Revision != stored.Revision && now.Imported != origin {
 			return errMeanwhile
 		}
 		now.Attached, now.Disabled, now.Imported = planned.Attached, planned.Disabled, origin
@@ -174,19 +149,23 @@ func (r *run) applyGroup(ctx context.Context, nameAtMinIO string, planned metada
 
 var errMeanwhile = errors.New("somebody else has changed it meanwhile; repeat the import")
 
-// compare decides what becomes of a policy or a group, and returns its report. name is its name in the store. It
-// compares three digests of the content: planned.Digest of what the source has now, stored.Digest of what an earlier
-// import has stored, and presentDigest of what the store has now, which the operator may have edited.
+// compare decides what becomes of a policy or a group. planned.Digest is of what the source has now, stored.Digest of
+// what an earlier import has stored, and presentDigest of what the store has now, which the operator may have edited.
 func (r *run) compare(kind, name string, planned, stored metadata.Imported, presentDigest string) Key {
-	report := Key{Name: name, Notes: notesOnRenaming(name, planned.Name)}
-	isMissing := stored == metadata.Imported{}
-	isUnedited := presentDigest == stored.Digest
+	report := Key{Name: name}
+	if name != planned.Name {
+		why := "the store has another of that name"
+		if name == miniopolicy.NameFor(planned.Name) {
+			why = "weedd does not allow that name"
+		}
+		report.Notes = []string{fmt.Sprintf("It is MinIO's %q, and has another name because %s.", planned.Name, why)}
+	}
 	switch {
-	case isMissing:
+	case stored == metadata.Imported{}:
 		report.Outcome = Added
 	case presentDigest == planned.Digest:
 		report.Outcome = Unchanged
-	case r.Follow && isUnedited:
+	case r.Follow && presentDigest == stored.Digest:
 		report.Outcome = Updated
 	default:
 		report.Outcome = Exists
@@ -196,23 +175,8 @@ func (r *run) compare(kind, name string, planned, stored metadata.Imported, pres
 	return report
 }
 
-// notesOnRenaming says why a policy or a group has another name in the store than at MinIO, if it has.
-func notesOnRenaming(name, nameAtMinIO string) []string {
-	if name == nameAtMinIO {
-		return nil
-	}
-	why := "the store has another of that name"
-	if name == miniopolicy.NameFor(nameAtMinIO) {
-		why = "weedd does not allow that name"
-	}
-	return []string{fmt.Sprintf("It is MinIO's %q, and has another name because %s.", nameAtMinIO, why)}
-}
-
 // hasStale reports whether one of some policies or groups differs from the source's.
 func (s *storedShared) hasStale(policies, groups []string) bool {
-	return containsAny(s.stalePolicies, policies) || containsAny(s.staleGroups, groups)
-}
-
-func containsAny(list, names []string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(list, name) })
+	return slices.ContainsFunc(policies, func(name string) bool { return slices.Contains(s.stalePolicies, name) }) ||
+		slices.ContainsFunc(groups, func(name string) bool { return slices.Contains(s.staleGroups, name) })
 }

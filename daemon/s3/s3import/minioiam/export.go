@@ -84,7 +84,6 @@ func readFile(path string, info os.FileInfo) (*assets, error) {
 	return readAssets(&archive.Reader)
 }
 
-// readAssets decodes the files of an export. It refuses an export that has more users than a store can have keys.
 func readAssets(archive *zip.Reader) (*assets, error) {
 	var a assets
 	files := []struct {
@@ -105,15 +104,13 @@ func readAssets(archive *zip.Reader) (*assets, error) {
 		name := "iam-assets/" + file.name
 		switch err := readJSON(archive, name, file.content); {
 		case errors.Is(err, os.ErrNotExist) && file.optional:
-			continue
 		case errors.Is(err, os.ErrNotExist):
 			return nil, fmt.Errorf("it lacks %s", name)
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	const maxAccessKeys = metadata.MaxKeys * metadata.MaxAccessKeysOfKey
-	if len(a.users) > metadata.MaxKeys || len(a.accounts) > maxAccessKeys {
+	if len(a.users) > metadata.MaxKeys || len(a.accounts) > metadata.MaxKeys*metadata.MaxAccessKeysOfKey {
 		return nil, fmt.Errorf("it has more users or service accounts than fit into the %d keys of a store",
 			metadata.MaxKeys)
 	}
@@ -135,11 +132,8 @@ func readJSON(archive *zip.Reader, name string, content any) error {
 		return fmt.Errorf("it has more than %d MiB", maxSize>>20)
 	}
 	text, err := io.ReadAll(file)
-	if err != nil {
-		return err
-	}
-	if json.Unmarshal(text, content) != nil { // its error might quote a secret
+	if err == nil && json.Unmarshal(text, content) != nil { // its error might quote a secret
 		return errors.New("it is not the JSON that MinIO writes")
 	}
-	return nil
+	return err
 }

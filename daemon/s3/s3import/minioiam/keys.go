@@ -41,8 +41,7 @@ type caller struct {
 	rights miniopolicy.Rights
 }
 
-// noteLosses notes each right that a key or a service account has at MinIO, but not with these translated policies. It
-// also remembers the policies for Whose. who is the name with its kind, as in "key alice".
+// noteLosses notes each right that who, as in "key alice", has at MinIO, but not with these translated policies.
 func (e *Export) noteLosses(who string, rights ...miniopolicy.Policy) {
 	e.callers = append(e.callers, caller{who, rights})
 	for _, loss := range miniopolicy.Rights(rights).Losses() {
@@ -118,9 +117,8 @@ func translate(a *assets, names *naming) *Export {
 	return e
 }
 
-// planAccounts decides what each service account becomes. One whose rights the export does not show is refused. One
-// that needs a review is planned as a key of its own, which can stay disabled until then. The others become further
-// access keys of their users, and are returned by user.
+// planAccounts plans a key of its own for each service account that needs a review, and refuses those whose rights the
+// export does not show. It returns the access keys of the others, by user.
 func (e *Export) planAccounts() (inheriting map[string][]metadata.AccessKey) {
 	inheriting = map[string][]metadata.AccessKey{}
 	for _, name := range sortedNames(e.assets.accounts) {
@@ -134,9 +132,7 @@ func (e *Export) planAccounts() (inheriting map[string][]metadata.AccessKey) {
 		if !e.hasOldForm() {
 			account, accessKey.Terms = e.withTerms(name, account)
 		}
-		asOwnKey := e.assets.holderOfAccount(account, accessKey)
-		needsReview := len(asOwnKey.doubts) > 0
-		if needsReview {
+		if asOwnKey := e.assets.holderOfAccount(account, accessKey); len(asOwnKey.doubts) > 0 {
 			e.add(asOwnKey)
 		} else {
 			inheriting[account.Parent] = append(inheriting[account.Parent], accessKey)
@@ -159,18 +155,19 @@ func (e *Export) withTerms(name string, account serviceAccount) (serviceAccount,
 		terms = metadata.Terms{ServiceAccount: true}
 	}
 	if account.expires() {
-		terms.Expires = account.Expiration.UTC()
-		account.Expiration = &time.Time{} // never
-	}
-	if !account.hasOwnStatements() || e.assets.needsReviewAnyway(account) {
-		return account, terms
+		terms.Expires, account.Expiration = account.Expiration.UTC(), &time.Time{}
 	}
 	own := account.ownPolicy()
+	hasStatements := own != nil && len(own.Statement) > 0
+	_, isOfUser := e.assets.users[account.Parent]
+	isExpiryKnown := account.Expiration != nil
+	if !hasStatements || !isOfUser || !isExpiryKnown || account.lacksVersion() {
+		return account, terms
+	}
 	translation := miniopolicy.TranslateFor(account.Parent, name, *own)
 	termsWithPolicy := terms
 	termsWithPolicy.Policy, termsWithPolicy.Original = translation.Text(), own.String()
-	needsReview := len(translation.Doubts) > 0
-	if needsReview || termsWithPolicy.Check() != nil {
+	if len(translation.Doubts) > 0 || termsWithPolicy.Check() != nil {
 		return account, terms
 	}
 	account.SessionPolicy, account.Claims = nil, nil // so ownPolicy finds none
@@ -181,31 +178,18 @@ func (e *Export) withTerms(name string, account serviceAccount) (serviceAccount,
 	return account, termsWithPolicy
 }
 
-// needsReviewAnyway reports whether a service account needs a review, however well its own policy can be translated.
-func (a *assets) needsReviewAnyway(account serviceAccount) bool {
-	_, isOfUser := a.users[account.Parent]
-	isExpiryUnknown := account.Expiration == nil
-	return !isOfUser || isExpiryUnknown || account.lacksVersion()
-}
-
-// hasOwnStatements reports whether the account has a policy of its own with at least one statement.
-func (account serviceAccount) hasOwnStatements() bool {
-	own := account.ownPolicy()
-	return own != nil && len(own.Statement) > 0
-}
-
 // lacksVersion reports whether the account's own policy has statements, but no Version. MinIO 2025-01 obeys such a
 // policy, while 2023-08 refuses the account everything.
 func (account serviceAccount) lacksVersion() bool {
-	return account.hasOwnStatements() && account.ownPolicy().Version == ""
+	own := account.ownPolicy()
+	return own != nil && len(own.Statement) > 0 && own.Version == ""
 }
 
 func (account serviceAccount) expires() bool {
 	return account.Expiration != nil && account.Expiration.Unix() > 0
 }
 
-// noteOwnPolicy notes how the translation of a service account's own policy differs from the original. A note by which
-// the account may do more here also becomes a warning. So does a denial that no request can meet.
+// noteOwnPolicy notes how the translation of a service account's own policy differs from the original.
 func (e *Export) noteOwnPolicy(account string, p miniopolicy.Policy) {
 	notes, warnings := p.Notes, p.Warnings
 	asStored := metadata.KeyPolicy{Name: account, Text: p.Text()}
@@ -233,8 +217,7 @@ func (a *assets) isForeign(account serviceAccount) bool {
 	return len(account.Groups) > 0 || slices.ContainsFunc(sortedNames(account.Claims), isOfProvider)
 }
 
-// holderOfUser returns a user with its own policies and those of its enabled groups, but without access keys. A
-// disabled group gives the user a doubt: a reason to keep its key disabled until the operator has reviewed it.
+// holderOfUser returns a user with its own policies and those of its enabled groups, but without access keys.
 func (a *assets) holderOfUser(name string) holder {
 	h := holder{name: name, isUser: true, disabled: a.users[name].Status != "enabled"}
 	attached := strings.Split(a.userPolicies[name].Policy, ",")
@@ -261,23 +244,29 @@ func (a *assets) holderOfUser(name string) holder {
 }
 
 // holderOfAccount describes a service account as a key of its own: it has its parent's policies, narrowed by its own
-// policy. The caller needs that key only if the result has doubts, which are reasons for the operator to review it.
-// Otherwise the account can be an access key of its user.
+// policy. If the result has no doubts, the account can be an access key of its user instead.
 func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.AccessKey) holder {
-	h := holder{name: accessKey.ID}
+	h := holder{name: accessKey.ID, policies: []miniopolicy.Policy{miniopolicy.OfRoot()}}
 	var parent holder // stays empty for a parent that is no user; such a parent is taken for root
 	if _, isOfUser := a.users[account.Parent]; isOfUser {
 		parent = a.holderOfUser(account.Parent)
 		h.policies = parent.policies
 	} else {
-		h.policies = []miniopolicy.Policy{miniopolicy.OfRoot()}
 		h.doubts = append(h.doubts, fmt.Sprintf(doubtOfParent, account.Parent))
 	}
 	if own := account.ownPolicy(); own != nil {
 		translation := miniopolicy.TranslateFor(account.Parent, accessKey.ID, *own)
 		h.policies = []miniopolicy.Policy{miniopolicy.Narrowed(translation, h.policies)}
+		h.doubts = append(h.doubts, fmt.Sprintf(doubtOfOwnPolicy, account.Parent))
 	}
-	h.doubts = append(h.doubts, account.doubts()...)
+	if account.lacksVersion() {
+		h.doubts = append(h.doubts, doubtOfVersion)
+	}
+	if account.Expiration == nil {
+		h.doubts = append(h.doubts, doubtOfUnknownExpiry)
+	} else if account.expires() {
+		h.doubts = append(h.doubts, fmt.Sprintf(doubtOfExpiry, account.Expiration.UTC().Format(time.RFC3339)))
+	}
 	if len(h.doubts) > 0 { // only a key of its own needs to repeat its user's doubts
 		h.doubts = append(h.doubts, parent.doubts...)
 	}
@@ -285,22 +274,6 @@ func (a *assets) holderOfAccount(account serviceAccount, accessKey metadata.Acce
 	accessKey.Inactive = false // the whole key is disabled instead
 	h.accessKeys = []metadata.AccessKey{accessKey}
 	return h
-}
-
-// doubts returns the reasons for a review that lie in the account's own policy and in its expiry.
-func (account serviceAccount) doubts() (doubts []string) {
-	if account.ownPolicy() != nil {
-		doubts = append(doubts, fmt.Sprintf(doubtOfOwnPolicy, account.Parent))
-	}
-	if account.lacksVersion() {
-		doubts = append(doubts, doubtOfVersion)
-	}
-	if account.Expiration == nil {
-		doubts = append(doubts, doubtOfUnknownExpiry)
-	} else if account.expires() {
-		doubts = append(doubts, fmt.Sprintf(doubtOfExpiry, account.Expiration.UTC().Format(time.RFC3339)))
-	}
-	return doubts
 }
 
 const (
@@ -340,56 +313,39 @@ func (e *Export) add(h holder) {
 	e.note(h.notes...)
 	usable := e.refuseUnusable(h.accessKeys)
 	e.noteDifferentActions(h)
-	if e.isOwnerless(h) {
+	copies, doubts := h.copiesOfPolicies()
+	isOwnerless := !e.hasOldForm() || h.allows("s3:CreateBucket") // 0.5.0 gave the setting only to such keys
+	if isOwnerless {
 		e.note("Keys get the setting --ownerless-buckets. " +
 			"So in a bucket that one creates it may do only what its policies allow, as at MinIO.")
 	}
 	for i, accessKeys := range slices.Collect(slices.Chunk(usable, metadata.MaxAccessKeysOfKey)) {
-		e.addKey(h, i, accessKeys)
+		name, notesOnName := h.nameOfKey(i)
+		key := keyWith(name, accessKeys)
+		key.OwnerlessBuckets = isOwnerless
+		rights := e.rightsOf(h, name, copies, doubts)
+		if i > 0 && !e.hasOldForm() { // 0.5.0 enabled such a key without a review
+			rights.doubts = append(slices.Clone(rights.doubts), fmt.Sprintf(doubtOfFurtherKey, h.name))
+		}
+		if !h.disabled {
+			e.noteLossesOfKey(name, rights)
+		}
+		for _, p := range rights.inForce {
+			e.note(p.Notes...)
+			e.warn(p.Warnings...)
+		}
+		e.warn(rights.warnings...)
+		key.Attached, key.Groups = rights.attached, rights.groups
+		key.Disabled = h.disabled || len(rights.doubts) > 0
+		state, notesOnState := h.stateOfKey(name, rights)
+		e.keys = append(e.keys, plannedKey{
+			Key: key, Policies: rights.own, Whole: true,
+			copies: copies,
+			notes:  slices.Concat(rights.doubts, notesOnName, notesOnState, rights.warnings),
+			doubts: rights.doubts,
+			state:  state,
+		})
 	}
-}
-
-// isOwnerless reports whether the holder's keys get the setting --ownerless-buckets, with which a key does not own the
-// buckets that it creates. All keys get it, but in the form of 0.5.0 only those that may create buckets.
-func (e *Export) isOwnerless(h holder) bool { return !e.hasOldForm() || h.allows("s3:CreateBucket") }
-
-// addKey plans one key of a holder, with the given access keys. keyIndex counts from 0; a holder has several keys only
-// if its access keys do not fit into one. The key is disabled if the holder is, or if it has doubts: reasons for the
-// operator to review it first.
-func (e *Export) addKey(h holder, keyIndex int, accessKeys []metadata.AccessKey) {
-	name, notesOnName := h.nameOfKey(keyIndex)
-	policyCopies, doubtsWithCopies := h.copiesOfPolicies()
-	rights := e.rightsOf(h, name, policyCopies, doubtsWithCopies)
-	isFurtherKey := keyIndex > 0
-	if isFurtherKey && !e.hasOldForm() { // 0.5.0 enabled such a key without a review
-		rights.doubts = append(slices.Clone(rights.doubts), fmt.Sprintf(doubtOfFurtherKey, h.name))
-	}
-	if !h.disabled {
-		e.noteLossesOfKey(name, rights)
-	}
-	e.noteRights(rights)
-
-	key := keyWith(name, accessKeys)
-	key.OwnerlessBuckets = e.isOwnerless(h)
-	key.Attached, key.Groups = rights.attached, rights.groups
-	key.Disabled = h.disabled || len(rights.doubts) > 0
-	state, notesOnState := h.stateOfKey(name, rights)
-	e.keys = append(e.keys, plannedKey{
-		Key: key, Policies: rights.own, Whole: true,
-		copies: policyCopies,
-		notes:  slices.Concat(rights.doubts, notesOnName, notesOnState, rights.warnings),
-		doubts: rights.doubts,
-		state:  state,
-	})
-}
-
-// noteRights adds the notes and warnings about the policies of one key to those of the export.
-func (e *Export) noteRights(rights keyRights) {
-	for _, p := range rights.inForce {
-		e.note(p.Notes...)
-		e.warn(p.Warnings...)
-	}
-	e.warn(rights.warnings...)
 }
 
 // refuseUnusable reports the access keys that weedd cannot store as refused, and returns the others.
@@ -421,11 +377,10 @@ func (h holder) nameOfKey(i int) (name string, notes []string) {
 	return name, nil
 }
 
-// keyWith returns a key with these access keys. The first access key of a key cannot have terms. So if accessKeys[0]
-// has some, the key gets a hidden new first one, and all of accessKeys become further ones.
+// keyWith returns a key with these access keys. If the first has terms, a hidden new one is put before it.
 func keyWith(name string, accessKeys []metadata.AccessKey) metadata.Key {
 	key := metadata.Key{Name: name, Further: accessKeys[1:]}.WithFirst(accessKeys[0])
-	if !accessKeys[0].Terms.IsZero() {
+	if !accessKeys[0].Terms.IsZero() { // the first access key of a key cannot have terms
 		key = key.WithFirst(metadata.NewAccessKey())
 		key.Hidden, key.Further = true, accessKeys
 	}
@@ -445,8 +400,7 @@ const warningOfCopies = "Key %s has copies of its policies, and is in no group, 
 	"when you change a named policy or a group. weedd s3 key policy remove takes a copy away."
 
 // rightsOf returns the rights of one of the holder's keys. The key shares the named policies and groups if it can.
-// Otherwise it gets copies of the holder's policies. copies and doubts, the reasons for a review, come from
-// copiesOfPolicies, and serve only in that second case.
+// Otherwise it gets the copies of the holder's policies, with their doubts.
 func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy, doubts []string) keyRights {
 	if s, can := e.share(h, keyName); can {
 		return keyRights{
@@ -459,8 +413,7 @@ func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy,
 		}
 	}
 	warnings := metadata.DenialWarnings(keyName, copies)
-	shouldHaveShared := !e.hasOldForm() && h.isUser
-	if shouldHaveShared && len(copies) > 0 {
+	if !e.hasOldForm() && h.isUser && len(copies) > 0 {
 		warnings = append(warnings, fmt.Sprintf(warningOfCopies, keyName))
 	}
 	return keyRights{
@@ -472,13 +425,10 @@ func (e *Export) rightsOf(h holder, keyName string, copies []metadata.KeyPolicy,
 	}
 }
 
-// noteLossesOfKey notes the rights that a key has at MinIO, but not here: those that the translation of its policies
-// drops, and all of them if the policies do not fit into one key.
 func (e *Export) noteLossesOfKey(name string, rights keyRights) {
-	who := "key " + name
-	e.noteLosses(who, rights.inForce...)
+	e.noteLosses("key "+name, rights.inForce...)
 	if slices.ContainsFunc(rights.doubts, saysPoliciesDoNotFit) {
-		e.losses = append(e.losses, who+LosesRight+policiesDoNotFit)
+		e.losses = append(e.losses, "key "+name+LosesRight+policiesDoNotFit)
 	}
 }
 
@@ -534,33 +484,19 @@ func (e *Export) noteDifferentActions(h holder) {
 	}
 }
 
-// noteStrangers notes each user and group that has policies at MinIO, but gets no key, because it belongs to an
-// identity provider.
+// noteStrangers reports the policies that are attached to users and groups of an identity provider.
 func (e *Export) noteStrangers(a *assets) {
-	for _, mappings := range []map[string]mapping{a.policiesOfUnknownUsers(), a.policiesOfUnknownGroups(), a.stsUsers} {
+	users, groups := maps.Clone(a.userPolicies), map[string]mapping{}
+	maps.Copy(groups, a.groupPolicies)
+	maps.Copy(groups, a.stsGroups) // older releases repeat their own groups there
+	maps.DeleteFunc(users, func(name string, _ mapping) bool { return a.users[name] != user{} })
+	maps.DeleteFunc(groups, func(name string, _ mapping) bool { return a.groups[name].Status != "" })
+	for _, mappings := range []map[string]mapping{users, groups, a.stsUsers} {
 		for _, name := range sortedNames(mappings) {
 			e.note(fmt.Sprintf("%q has the policies %q, but gets no key, since it signs in through LDAP, "+
 				"OpenID Connect or STS. For OpenID Connect see weedd s3 key trust.", name, mappings[name].Policy))
 		}
 	}
-}
-
-// policiesOfUnknownUsers returns the policies that are attached to users who are not MinIO's own.
-func (a *assets) policiesOfUnknownUsers() map[string]mapping {
-	isOwn := func(name string, _ mapping) bool { return a.users[name] != user{} }
-	users := maps.Clone(a.userPolicies)
-	maps.DeleteFunc(users, isOwn)
-	return users
-}
-
-// policiesOfUnknownGroups returns the policies that are attached to groups which are not MinIO's own.
-func (a *assets) policiesOfUnknownGroups() map[string]mapping {
-	isOwn := func(name string, _ mapping) bool { return a.groups[name].Status != "" }
-	groups := map[string]mapping{}
-	maps.Copy(groups, a.groupPolicies)
-	maps.Copy(groups, a.stsGroups) // older releases repeat their own groups there
-	maps.DeleteFunc(groups, isOwn)
-	return groups
 }
 
 func (e *Export) note(sentences ...string) { e.notes = append(e.notes, sentences...) }

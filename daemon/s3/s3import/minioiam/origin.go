@@ -41,7 +41,6 @@ func tagOf(key metadata.Key, name string) string {
 	return ""
 }
 
-// otherTags returns a key's tags without the three in which an import notes the key's origin.
 func otherTags(key metadata.Key) []metadata.Pair {
 	return slices.DeleteFunc(slices.Clone(key.Tags), func(tag metadata.Pair) bool {
 		return tag.Name == sourceTag || tag.Name == stateTag || tag.Name == metadata.ImportDigestTag
@@ -57,9 +56,8 @@ func (k storedKey) originTags(source, state string) []metadata.Pair {
 	}
 }
 
-// digest returns a hash of what an import sets in a key, apart from its state, so that a later edit shows. It leaves
-// out the secrets, which could be guessed from a hash. A further access key that gets a new secret shows all the same,
-// by its new time of creation.
+// digest returns a hash of what an import sets in a key, apart from its state. It leaves out the secrets, which could
+// be guessed from a hash. A further access key with a new secret shows all the same, by its new time of creation.
 func (k storedKey) digest() string {
 	parts := []string{fmt.Sprintln(k.AccessKey, k.Hidden, k.Inactive, k.OwnerlessBuckets)}
 	for _, a := range k.Further {
@@ -91,32 +89,20 @@ func (k storedKey) hasOwnSettings() bool {
 // IsUnedited reports whether the answer to Query.GetKey has a key as an import has left it.
 func IsUnedited(a metadata.Answer) bool { return storedKey{*a.Key, a.Policies}.isUnedited() }
 
-// isUnedited reports whether the key is as an import has left it.
+// isUnedited reports whether the key is as an import has left it. Enabling it after a review is no edit.
 func (k storedKey) isUnedited() bool {
-	if k.wasSwitched() || k.hasOwnSettings() {
-		return false
-	}
-	return k.digest() == tagOf(k.Key, metadata.ImportDigestTag)
-}
-
-// wasSwitched reports whether the operator has enabled or disabled the key since its import. Enabling it after a review
-// does not count.
-func (k storedKey) wasSwitched() bool {
 	state := tagOf(k.Key, stateTag)
-	if strings.HasPrefix(state, inReview) {
-		return false
-	}
 	wasLeftDisabled := state == disabled
-	return k.Disabled != wasLeftDisabled
+	keepsState := strings.HasPrefix(state, inReview) || k.Disabled == wasLeftDisabled
+	return keepsState && !k.hasOwnSettings() && k.digest() == tagOf(k.Key, metadata.ImportDigestTag)
 }
 
 // looksImported reports whether a key has the form that the import of 0.5.0 gave it. That release set no tags.
 func (k storedKey) looksImported() bool {
 	hasLaterFeatures := len(k.Tags)+len(k.Attached)+len(k.Groups) > 0
-	if hasLaterFeatures || k.hasOwnSettings() {
+	if hasLaterFeatures || k.Name != miniopolicy.NameFor(k.AccessKey) || k.hasOwnSettings() {
 		return false
 	}
-	isNamedAfterAccessKey := k.Name == miniopolicy.NameFor(k.AccessKey)
 	isHandwritten := func(p metadata.KeyPolicy) bool { return !miniopolicy.IsTranslation(p.Text) }
-	return isNamedAfterAccessKey && !slices.ContainsFunc(k.policies, isHandwritten)
+	return !slices.ContainsFunc(k.policies, isHandwritten)
 }

@@ -64,8 +64,6 @@ func (e *Export) planShared(n *naming) {
 	e.planGroups(&n.groups)
 }
 
-// planPolicies translates each of MinIO's policies, and chooses its name in the store. It leaves out a policy that the
-// store would refuse.
 func (e *Export) planPolicies(n *names) {
 	atMinIO := e.assets.policies
 	builtInText := map[string]string{} // by name
@@ -75,8 +73,7 @@ func (e *Export) planPolicies(n *names) {
 	for _, name := range sortedNames(atMinIO) {
 		p := plannedPolicy{translation: miniopolicy.Translate(name, atMinIO[name])}
 		p.Name, p.Text, p.Original = name, p.translation.Text(), atMinIO[name].String()
-		equalsBuiltIn := builtInText[name] == p.Text // then it keeps that name, and is not stored
-		if !equalsBuiltIn {
+		if builtInText[name] != p.Text { // one that equals a built-in policy keeps that name, and is not stored
 			isReserved := func(candidate string) bool {
 				return metadata.IsBuiltIn(candidate) || hasOther(atMinIO, candidate, name)
 			}
@@ -92,8 +89,7 @@ func (e *Export) planPolicies(n *names) {
 	}
 }
 
-// planGroups chooses the name that each of MinIO's groups gets in the store, and attaches its policies. It leaves out a
-// group whose policies are too many, or are not all planned. So planPolicies must have run.
+// planGroups leaves out a group whose policies are too many, or are not all planned. So planPolicies must have run.
 func (e *Export) planGroups(n *names) {
 	a := e.assets
 	for _, name := range sortedNames(a.groups) {
@@ -122,8 +118,7 @@ func (e *Export) attachedOf(m mapping) (attached []string, fits bool) {
 		}
 	}
 	isLeftOut := func(name string) bool { return e.shared.policies[name].Name == "" }
-	fits = len(attached) <= metadata.MaxAttached && !slices.ContainsFunc(attached, isLeftOut)
-	return attached, fits
+	return attached, len(attached) <= metadata.MaxAttached && !slices.ContainsFunc(attached, isLeftOut)
 }
 
 // namesOf returns the names that policies of MinIO have in the store, sorted.
@@ -141,10 +136,8 @@ type share struct {
 	translations     []miniopolicy.Policy // of all its policies
 }
 
-// share returns the named policies and groups that the key of a holder gets. ok is false if the key needs copies of the
-// policies instead: if it is planned as in 0.5.0, if the holder is no user, if one of its policies or groups is not
-// imported, or if there are too many. A key whose name is not its user's also needs copies if a policy depends on that
-// name, as by ${aws:username}.
+// share returns the named policies and groups that a holder's key gets. ok is false if the key needs copies instead:
+// beyond the store's limits, or if the key is renamed and a policy depends on its name, as by ${aws:username}.
 func (e *Export) share(h holder, keyName string) (s share, ok bool) {
 	if e.hasOldForm() || !h.isUser {
 		return share{}, false
@@ -153,8 +146,18 @@ func (e *Export) share(h holder, keyName string) (s share, ok bool) {
 	if !fits {
 		return share{}, false
 	}
-	groups, groupPolicies, areAllImported := e.sharedGroupsOf(h.name)
-	if !areAllImported || len(groups) > metadata.MaxGroupsOfKey {
+	var groups, groupPolicies []string
+	for _, name := range e.assets.groupsOf(h.name) {
+		g, comes := e.shared.groups[name]
+		if !comes {
+			return share{}, false
+		}
+		groups = append(groups, g.Name)
+		attached, _ := e.attachedOf(e.assets.groupPolicies[name]) // they fit, since the group comes
+		groupPolicies = append(groupPolicies, attached...)
+	}
+	groups = sortedOnce(groups)
+	if len(groups) > metadata.MaxGroupsOfKey {
 		return share{}, false
 	}
 	s = share{attached: e.shared.namesOf(ownPolicies), groups: groups}
@@ -169,23 +172,6 @@ func (e *Export) share(h holder, keyName string) (s share, ok bool) {
 	return s, true
 }
 
-// sharedGroupsOf returns a user's groups by their names in the store, and the policies of those groups by their names
-// at MinIO. If one of the groups does not come, it returns nothing.
-func (e *Export) sharedGroupsOf(user string) (groups, policies []string, allCome bool) {
-	for _, name := range e.assets.groupsOf(user) {
-		g, comes := e.shared.groups[name]
-		if !comes {
-			return nil, nil, false
-		}
-		groups = append(groups, g.Name)
-		attached, _ := e.attachedOf(e.assets.groupPolicies[name]) // they fit, since the group comes
-		policies = append(policies, attached...)
-	}
-	return sortedOnce(groups), policies, true
-}
-
-// add notes a policy that applies to the key, with its reasons for a review. A denial that no request can meet gets a
-// warning.
 func (s *share) add(p plannedPolicy) {
 	s.doubts = append(s.doubts, p.translation.Doubts...)
 	s.translations = append(s.translations, p.translation)
