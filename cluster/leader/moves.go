@@ -99,8 +99,7 @@ func (m *moveTracker) isRelieving(at placement.Location) bool {
 	paused := time.Now().Before(m.pausedUntil)
 	return slices.ContainsFunc(m.list, func(move cluster.ViewMove) bool {
 		leavesIt := move.From == at.Node && move.FromDir == at.Dir
-		willBegin := move.Relief && !paused
-		return leavesIt && (move.UnderWay || willBegin)
+		return leavesIt && (move.UnderWay || move.Relief && !paused)
 	})
 }
 
@@ -193,12 +192,10 @@ func (t *term) handleBalance(ctx context.Context, b cluster.Balance) (cluster.Ou
 	switch {
 	case b.DryRun: // it only wants the outcome
 	case b.Pause > 0:
-		pause := time.Duration(min(b.Pause, maxPauseSeconds)) * time.Second
-		t.moves.pause(now.Add(pause))
+		t.moves.pause(now.Add(time.Duration(min(b.Pause, maxPauseSeconds)) * time.Second))
 	default:
 		// The first move rules out a downgrade, which the request may forbid. That is harmless if nothing is to move.
-		err := t.checkWayBack(ctx, moveVersion)
-		if err != nil && len(t.moves.status().Moves) > 0 {
+		if err := t.checkWayBack(ctx, moveVersion); err != nil && len(t.moves.status().Moves) > 0 {
 			return cluster.Outcome{}, err
 		}
 		if wasOff := t.moves.startManual(); wasOff {
@@ -216,14 +213,14 @@ const moveVersion = 2
 // describePlannedMove says where a volume is to move, when and why. It returns "" if the volume stays, or is
 // moving already.
 func describePlannedMove(balance cluster.ViewBalance, id volume.ID) string {
-	isItsPlannedMove := func(m cluster.ViewMove) bool { return m.Volume == id && !m.UnderWay }
-	movesAhead := slices.IndexFunc(balance.Moves, isItsPlannedMove) // the list is in the order of the moves
+	isPlanned := func(m cluster.ViewMove) bool { return m.Volume == id && !m.UnderWay }
+	movesAhead := slices.IndexFunc(balance.Moves, isPlanned) // the list is in the order of the moves
 	if movesAhead < 0 {
 		return ""
 	}
 	m := balance.Moves[movesAhead]
 	to := "node " + string(m.To)
-	if staysOnItsNode := m.To == m.From; staysOnItsNode {
+	if m.To == m.From {
 		to = m.ToDir
 	}
 	when := "next"

@@ -68,20 +68,16 @@ func (t *term) withNodeNames(out cluster.Outcome, err error) (cluster.Outcome, e
 		out.Restore[i].Why = idsToNames.Replace(out.Restore[i].Why)
 	}
 	for i := range out.Volumes {
-		out.Names = names
-		replaceInExplanation(&out.Volumes[i], idsToNames)
+		x := &out.Volumes[i]
+		out.Names, x.Why = names, idsToNames.Replace(x.Why)
+		for i := range x.Waits {
+			x.Waits[i] = idsToNames.Replace(x.Waits[i])
+		}
+		for i := range x.Copies {
+			x.Copies[i].State = idsToNames.Replace(x.Copies[i].State)
+		}
 	}
 	return out, nil
-}
-
-func replaceInExplanation(x *cluster.Explanation, texts *strings.Replacer) {
-	x.Why = texts.Replace(x.Why)
-	for i := range x.Waits {
-		x.Waits[i] = texts.Replace(x.Waits[i])
-	}
-	for i := range x.Copies {
-		x.Copies[i].State = texts.Replace(x.Copies[i].State)
-	}
 }
 
 // namedError is an error with another text.
@@ -101,7 +97,9 @@ func (t *term) operateAndPropagate(ctx context.Context, op cluster.Operation) (c
 	if err != nil {
 		return out, err
 	}
-	if !mayHaveChangedCatalog(op, out) {
+	onlyInMemory := op.Repair != nil || op.Balance != nil
+	takeoverWaits := out.TakeOver != nil && !out.TakeOver.Done // it has proposed nothing
+	if changesNothing := op.Tells(); changesNothing || onlyInMemory || takeoverWaits {
 		return out, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*propagationTimeout) // once for masters, once for volume servers
@@ -111,19 +109,6 @@ func (t *term) operateAndPropagate(ctx context.Context, op cluster.Operation) (c
 		out.Volumes, err = t.awaitReadOnlyConfirmed(ctx, *op.ReadOnly)
 	}
 	return out, err
-}
-
-// mayHaveChangedCatalog reports whether op, which has succeeded with the outcome out, may have proposed a command.
-func mayHaveChangedCatalog(op cluster.Operation, out cluster.Outcome) bool {
-	switch {
-	case op.Tells(): // it is a question or a dry run
-		return false
-	case op.Repair != nil || op.Balance != nil: // these change only the leader's memory
-		return false
-	case out.TakeOver != nil:
-		return out.TakeOver.Done
-	}
-	return true
 }
 
 // dispatchOperation calls the handler of the operation that op names.
@@ -226,9 +211,8 @@ func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcom
 // would look finished at once, and a mistyped undo would leave the drain running. An existing drain may be
 // undone even if its directory is gone.
 func checkDrainDir(n cluster.ViewNode, d cluster.Drain, cat *catalog.Catalog) error {
-	isWholeNode := d.Dir == ""
 	undoesExisting := d.Undo && slices.Contains(cat.Drains(), catalog.Drain{Node: n.ID, Dir: d.Dir})
-	if isWholeNode || undoesExisting {
+	if d.Dir == "" || undoesExisting {
 		return nil
 	}
 	var dirs []string
@@ -400,22 +384,16 @@ func (t *term) handleExplain(id volume.ID) (cluster.Outcome, error) {
 	default:
 		return cluster.Outcome{}, fmt.Errorf("%w: volume %d is not in the catalog", volume.ErrNotFound, id)
 	}
-	addWait(&e, describePlannedMove(t.moves.status(), id))
-	addWait(&e, t.whyNotConverted(view, id))
+	for _, why := range []string{describePlannedMove(t.moves.status(), id), t.whyNotConverted(view, id)} {
+		if why != "" { // the volume waits for something after all
+			isNothing := func(w string) bool { return w == placement.NothingToDo }
+			e.Waits = append(slices.DeleteFunc(e.Waits, isNothing), why)
+		}
+	}
 	if left := t.rebuilds.timeLeft(id, time.Now()); left > 0 {
 		e.Waits = append(e.Waits, fmt.Sprintf(
 			"one of its copies was rebuilt recently; the next rebuild starts in %v at the earliest",
 			left.Round(time.Second)))
 	}
 	return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
-}
-
-// addWait adds what a volume waits for to its explanation, which then no longer says that there is nothing to do. An
-// empty text changes nothing.
-func addWait(e *cluster.Explanation, what string) {
-	if what == "" {
-		return
-	}
-	e.Waits = slices.DeleteFunc(e.Waits, func(w string) bool { return w == placement.NothingToDo })
-	e.Waits = append(e.Waits, what)
 }

@@ -34,34 +34,29 @@ func (t *term) balancePrimaries(view placement.View, now time.Time) (done bool) 
 	balancer := &t.primaries
 	balancer.mu.Lock()
 	defer balancer.mu.Unlock()
-	lastHandOverIsUnderWay := !balancer.tookEffectLocked(view) && now.Sub(balancer.orderedAt) < handOverTimeout
-	if lastHandOverIsUnderWay {
+	if !balancer.tookEffectLocked(view) && now.Sub(balancer.orderedAt) < handOverTimeout {
 		return false
 	}
 	balancer.orderedAt = time.Time{} // withdraws the last order, which has taken effect or timed out
 	maps.DeleteFunc(balancer.cooldownUntil, func(_ volume.ID, until time.Time) bool { return !now.Before(until) })
 	inCooldown := func(id volume.ID) bool { return !balancer.cooldownUntil[id].IsZero() }
-	next, isUneven := placement.BalancePrimaries(view, t.opt.Placement, inCooldown)
-	if !isUneven || hasRepairOrDrain(view, t.currentSettings()) {
+	next, wanted := placement.BalancePrimaries(view, t.opt.Placement, inCooldown)
+	if wanted {
+		repair, drain := placement.PendingWork(view, t.currentSettings())
+		wanted = !repair && !drain
+	}
+	switch {
+	case !wanted:
 		balancer.unevenSince = time.Time{}
-		return true
-	}
-	if hasJustBecomeUneven := balancer.unevenSince.IsZero(); hasJustBecomeUneven {
+	case balancer.unevenSince.IsZero():
 		balancer.unevenSince = now
-		return false
-	}
-	if t.mayHandOver(now.Sub(balancer.unevenSince)) {
+	case t.mayHandOver(now.Sub(balancer.unevenSince)):
 		balancer.orderLocked(next, now)
 		t.log.Info("handing over a volume to even out the primaries per node",
 			"volume", next.Volume, "peer", next.From, "next", next.To)
 		t.toConfirm.raised.Raise() // wakes the heartbeats, which send the order
 	}
-	return false
-}
-
-func hasRepairOrDrain(view placement.View, settings placement.Settings) bool {
-	repair, drain := placement.PendingWork(view, settings)
-	return repair || drain
+	return !wanted
 }
 
 // mayHandOver reports whether a hand-over may be ordered now. The primaries must have been uneven for
@@ -110,8 +105,7 @@ func (l *primaryBalancer) chosenSuccessor(e *volume.Entry) []volume.Holder {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h, inSync, _ := e.Holder(l.handOver.To)
-	isOrdered := l.isOrderedLocked() && e.Volume == l.handOver.Volume && e.Epoch == l.handOver.Epoch
-	if isOrdered && inSync {
+	if inSync && l.isOrderedLocked() && e.Volume == l.handOver.Volume && e.Epoch == l.handOver.Epoch {
 		return []volume.Holder{h}
 	}
 	return nil

@@ -72,7 +72,7 @@ func (p *progressTracker) noteFailedCopies(view placement.View) {
 // appendSample adds latest to the samples of the bytes left to copy, and returns those from which the rate is
 // estimated.
 func appendSample(past []byteSample, latest byteSample) []byteSample {
-	if isDone := latest.bytes == 0; isDone || len(past) == 0 {
+	if latest.bytes == 0 || len(past) == 0 {
 		return []byteSample{latest}
 	}
 	last := past[len(past)-1]
@@ -134,8 +134,7 @@ func (p *progressTracker) fillView(v *cluster.View, adv *adviser) []cluster.View
 // dropFinishedRepairs takes repairs out of v that have ended since they were last counted. That count may be older
 // than the volumes in v, and the status must not show repairs beside volumes that are all whole.
 func (t *term) dropFinishedRepairs(v *cluster.View, cat *catalog.Catalog) {
-	showsRepairs := v.Repair.Copies+v.RepairWaits.Copies > 0
-	if !showsRepairs || v.Summary.NotWhole > 0 {
+	if v.Summary.NotWhole > 0 || v.Repair.Copies+v.RepairWaits.Copies == 0 {
 		return
 	}
 	v.RepairWaits = cluster.ViewWait{}
@@ -160,6 +159,5 @@ func dropHopelessEstimate(v *cluster.View) {
 
 // lacksDisksForWidest reports whether the cluster is one host with fewer working disks than some volume needs.
 func lacksDisksForWidest(v *cluster.View) bool {
-	working := len(v.Disks.Members()) - len(v.Disks.Faulty())
-	return v.IsOnlyDisks() && working < v.Disks.Widest
+	return v.IsOnlyDisks() && v.Disks.Widest > len(v.Disks.Members())-len(v.Disks.Faulty())
 }

@@ -19,7 +19,7 @@ func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cl
 		return cluster.Outcome{}, err
 	}
 	cat, _ := t.opt.Log.Catalog()
-	if asksForChange := r.Placement != nil || r.Undo; asksForChange {
+	if r.Placement != nil || r.Undo {
 		cmd := catalog.Replicate{Collection: r.Collection, Volumes: r.Volumes, Undo: r.Undo}
 		if r.Placement != nil {
 			cmd.Placement = *r.Placement
@@ -35,10 +35,9 @@ func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cl
 	}
 	out := placement.ReplicationStatus(t.topo.View(cat, time.Now()), t.currentSettings(), r)
 	out.Default = new(t.opt.DefaultReplication)
-	isAboutWholeCollection := len(r.Volumes) == 0
 	for _, setting := range cat.Replications() {
-		if setting.Collection == r.Collection && isAboutWholeCollection {
-			out.New = &setting.Placement // what the collection's new volumes get
+		if setting.Collection == r.Collection && len(r.Volumes) == 0 { // what the collection's new volumes get
+			out.New = &setting.Placement
 		}
 	}
 	return cluster.Outcome{Replication: &out}, nil
@@ -50,8 +49,7 @@ func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cl
 func (t *term) checkReplication(
 	cat *catalog.Catalog, cmd catalog.Replicate, r cluster.Replication,
 ) (*catalog.Catalog, error) {
-	hasArguments := r.Placement != nil || len(cmd.Volumes) > 0
-	if cmd.Undo && hasArguments {
+	if cmd.Undo && (r.Placement != nil || len(cmd.Volumes) > 0) {
 		return nil, fmt.Errorf(
 			"%w: undo applies only to new volumes of a collection; it accepts neither a replication nor volumes",
 			volume.ErrBadRequest)
@@ -61,29 +59,22 @@ func (t *term) checkReplication(
 		return next, res.Err
 	}
 	onlyNodes := placement.View{Nodes: t.topo.View(cat, time.Now()).Nodes}
-	for spec := range specsAfterReplication(next, cmd, r) {
+	specs := map[volume.Spec]bool{}
+	if len(cmd.Volumes) == 0 { // the collection's future volumes
+		specs[volume.Spec{Collection: cmd.Collection, Placement: cmd.Placement}] = true
+	}
+	for _, e := range next.Volumes() {
+		if spec := e.Spec; r.Names(e) {
+			spec.TTL = volume.TTL{} // it plays no part in placement
+			specs[spec] = true
+		}
+	}
+	for spec := range specs {
 		if err := placement.CheckReplication(onlyNodes, spec); err != nil {
 			return nil, err
 		}
 	}
 	return next, t.checkServerVersions()
-}
-
-// specsAfterReplication returns the set of specs that the nodes must meet after the change cmd, which has led to the
-// catalog next: those of the volumes that the request r names, and for a whole collection that of its future volumes.
-func specsAfterReplication(next *catalog.Catalog, cmd catalog.Replicate, r cluster.Replication) map[volume.Spec]bool {
-	specs := map[volume.Spec]bool{}
-	if len(cmd.Volumes) == 0 {
-		specs[volume.Spec{Collection: cmd.Collection, Placement: cmd.Placement}] = true
-	}
-	for _, e := range next.Volumes() {
-		if r.Names(e) {
-			spec := e.Spec
-			spec.TTL = volume.TTL{} // it plays no part in placement
-			specs[spec] = true
-		}
-	}
-	return specs
 }
 
 // checkServerVersions fails if a volume server in sight is too old for moves and for changes of replication. Such a

@@ -52,8 +52,8 @@ func (l *Leader) HandleRequest(ctx context.Context, req volume.Request) (volume.
 			return *e, err
 		}
 		next, err := t.batcher.proposeChange(cluster.WithReason(ctx, requestReason(req)), ch)
-		if mayLoseBlobs := req.Kind == volume.RequestLead || req.Kind == volume.RequestMerged; mayLoseBlobs {
-			t.s3Doubts.note(e) // S3 must check its objects; even a proposal that fails may take effect
+		if req.Kind == volume.RequestLead || req.Kind == volume.RequestMerged {
+			t.s3Doubts.note(e) // the volume may have lost blobs; even a proposal that fails may take effect
 		}
 		if errors.Is(err, volume.ErrStale) {
 			continue // another change came first; GrantRequest refuses if that began a new epoch

@@ -129,15 +129,13 @@ func checkRestore(r cluster.Restore) error {
 	for _, v := range r.Volumes {
 		_, badCollection := volume.ParseCollection(v.Spec.Collection)
 		disk, badDisk := volume.ParseDiskType(string(v.Spec.Disk))
-		lacksIdentity := v.Volume == 0 || v.Origin == ""
-		isMalformed := disk != v.Spec.Disk || v.Restoring.Log.End < catalog.MinLog
 		switch {
 		case badCollection != nil || badDisk != nil:
 			return fmt.Errorf("volume %d: %w", v.Volume, cmp.Or(badCollection, badDisk))
 		case volume.IsReserved(v.Spec.Collection): // rule N7
 			return fmt.Errorf("%w: volume %d holds objects of S3, which are restored by bucket and key",
 				volume.ErrBadRequest, v.Volume)
-		case seen[v.Volume] || lacksIdentity || isMalformed:
+		case v.Volume == 0, seen[v.Volume], v.Origin == "", disk != v.Spec.Disk, v.Restoring.Log.End < catalog.MinLog:
 			return fmt.Errorf("%w: volume %d is listed twice, or lacks its number, origin, disk type or log",
 				volume.ErrBadRequest, v.Volume)
 		}

@@ -15,11 +15,8 @@ import (
 func rivalsOf(cat *catalog.Catalog, r cluster.Restore) (rivals []*volume.Entry) {
 	for _, backedUp := range r.Volumes {
 		e, exists := cat.Volume(backedUp.Volume)
-		if !exists || cat.SharesVolume(backedUp.Volume, r.Cluster, backedUp.Origin) {
-			continue // the number is free, or means the same volume in both clusters
-		}
-		mustStay := e.Adopted() || e.Unsure || e.Restoring != nil
-		if !mustStay {
+		isAnother := exists && !cat.SharesVolume(backedUp.Volume, r.Cluster, backedUp.Origin)
+		if isAnother && !e.Adopted() && !e.Unsure && e.Restoring == nil {
 			rivals = append(rivals, e)
 		}
 	}
@@ -74,8 +71,7 @@ func isSurelyVacant(ctx context.Context, opt *Options, e *volume.Entry) bool {
 func (t *term) isStillReadOnly(e *volume.Entry) bool {
 	cat, _ := t.opt.Log.Catalog()
 	current, exists := cat.Volume(e.Volume)
-	isUnchanged := exists && current.Version == e.Version
-	if !isUnchanged || e.State != volume.StateReadOnly {
+	if !exists || current.Version != e.Version || e.State != volume.StateReadOnly {
 		return false
 	}
 	_, vol := t.topo.VolumeView(cat, current, time.Now())

@@ -24,9 +24,8 @@ const (
 // log of the backup has arrived.
 func completesRestore(cat *catalog.Catalog, r volume.Report) bool {
 	return slices.ContainsFunc(r.Copies, func(c volume.CopyReport) bool {
-		e, exists := cat.Volume(c.Volume)
-		isBeingRestored := exists && e.Restoring != nil
-		return isBeingRestored && e.Primary == r.Node && c.Committed >= e.Restoring.Log.End
+		e, ok := cat.Volume(c.Volume)
+		return ok && e.Restoring != nil && e.Primary == r.Node && c.Committed >= e.Restoring.Log.End
 	})
 }
 
@@ -40,34 +39,24 @@ type restoreEnds struct {
 // restore. A client that has seen the end reads files at once, and a node that does not know of the end would
 // refuse them.
 func (r *restoreEnds) propagate(cat *catalog.Catalog, listed []cluster.InventoryVolume, tell func()) {
-	if untold := r.findUntold(cat, listed); len(untold) > 0 {
-		tell()
-		r.noteTold(untold)
-	}
-}
-
-// findUntold returns the listed volumes whose last restore has ended without the nodes being told. It gives for each
-// the epoch with which that restore began, which tells it from earlier ones. For a volume that was never restored, that
-// epoch is 0, as it is in r.told.
-func (r *restoreEnds) findUntold(cat *catalog.Catalog, listed []cluster.InventoryVolume) map[volume.ID]volume.Epoch {
+	untold := map[volume.ID]volume.Epoch{} // the epoch with which each restore began; 0 means never restored
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	untold := map[volume.ID]volume.Epoch{}
 	for _, v := range listed {
 		if id := v.Entry.Volume; v.Entry.Restoring == nil && cat.RestoredAt(id) != r.told[id] {
 			untold[id] = cat.RestoredAt(id)
 		}
 	}
-	return untold
-}
-
-func (r *restoreEnds) noteTold(ends map[volume.ID]volume.Epoch) {
+	r.mu.Unlock()
+	if len(untold) == 0 {
+		return
+	}
+	tell()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.told == nil {
 		r.told = map[volume.ID]volume.Epoch{}
 	}
-	maps.Copy(r.told, ends)
+	maps.Copy(r.told, untold)
 }
 
 // restoreMonitor notices a restore that stands still. It is safe for concurrent use.
@@ -101,8 +90,7 @@ func (m *restoreMonitor) update(view placement.View, now time.Time) (s restoreSu
 	s = sumRestores(view)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	bytesLeft := s.total - s.arrived
-	workLeft := bytesLeft + int64(s.volumes) // so that finishing a volume counts as progress, too
+	workLeft := s.total - s.arrived + int64(s.volumes) // so that finishing a volume counts as progress, too
 	m.progress = m.progress.updated(workLeft, now)
 	return s, now.Sub(m.progress.since)
 }

@@ -93,9 +93,8 @@ func (t *term) causesOfFullDisks(observed placement.View, v *cluster.View) (caus
 		return nil
 	}
 	// A threshold of 0 switches compaction off. The garbage that an operator could compact by hand counts then.
-	const thresholdByHand = 0.01
-	garbageThreshold := cmp.Or(t.opt.GarbageThreshold, thresholdByHand)
-	for _, s := range placement.Shortages(observed, t.opt.Placement, garbageThreshold) {
+	const byHand = 0.01
+	for _, s := range placement.Shortages(observed, t.opt.Placement, cmp.Or(t.opt.GarbageThreshold, byHand)) {
 		if s.Disk.Full {
 			causes = append(causes, t.causeOf(s, v.S3))
 		}
@@ -119,92 +118,57 @@ const deleteAdvice = "delete files, objects, old versions or open uploads"
 // causeOf says why the disk of s is full, what to do, and whether room is coming by itself. If none is coming, the text
 // also names files that are no volumes, if they take much of the disk. s3 may be nil.
 func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
-	otherBytes, othersTakeMuch := otherFilesOn(s)
-	facts := fullDisk{
-		Shortage:       s,
-		at:             placement.Location{Node: s.Node, Dir: s.Disk.Dir},
-		compacts:       t.compactsByItself(),
-		work:           t.roomMaker.current(),
-		moves:          &t.moves,
-		othersTakeMuch: othersTakeMuch,
-	}
+	compacts := t.compactsByItself()
+	var objects cluster.S3Contents
 	if s3 != nil && s3.Contents != nil {
-		facts.objects = *s3.Contents
+		objects = *s3.Contents
 	}
-	cause := facts.firstCause(t.adviseCompactionByHand(facts.objects.Buckets > 0))
-	cause.at = facts.at
-	if !cause.passing && othersTakeMuch {
-		cause.what += fmt.Sprintf("; files that are not volumes take %s of %s, and may belong to another program",
+	compactable := compactableBytes(s)
+	otherBytes, othersTakeMuch := otherFilesOn(s)
+	c := fullCause{at: placement.Location{Node: s.Node, Dir: s.Disk.Dir}, advice: freeSpaceAdvice}
+	switch work := t.roomMaker.current(); {
+	case work.IsComing() && compactable == 0:
+		c.what = "room is coming: " + describeRoomWork(work)
+		c.passing, c.advice = true, "wait"
+	case t.moves.isRelieving(c.at):
+		c.what = "room is coming: volumes are moving to a disk that has space"
+		c.passing, c.advice = true, "wait"
+	case compactable > 0 && !compacts:
+		c.what = fmt.Sprintf("%s of deleted data is not freed, because automatic compaction is off",
+			cluster.Bytes(compactable))
+		c.advice = t.adviseCompactionByHand(objects.Buckets > 0)
+	case compactable > 0:
+		c.what = fmt.Sprintf("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(compactable))
+		c.passing, c.advice = true, "wait"
+	case objects.GarbageBytes > 0 && objects.GarbageHeld:
+		c.what = fmt.Sprintf("a backup is running, and holds %s of deleted and replaced objects",
+			cluster.Bytes(objects.GarbageBytes))
+		c.advice = "wait until the backup has ended, or add a disk or a volume server"
+	case len(s.Garbage) > 0: // none of it can be compacted
+		c.what, c.advice = describeStuckGarbage(s)
+	case objects.GarbageBytes > 0 && objects.Undeletable != "":
+		c.what = fmt.Sprintf("%s of deleted and replaced objects cannot be removed (%s)",
+			cluster.Bytes(objects.GarbageBytes), objects.Undeletable)
+		c.advice = objects.HowToDelete()
+	case objects.GarbageBytes > 0 && objects.AheadSeconds == 0 && compacts:
+		// while S3's time is ahead of the clocks, garbage is not removed
+		c.what = fmt.Sprintf("room is coming: %s of deleted and replaced objects are being removed",
+			cluster.Bytes(objects.GarbageBytes))
+		c.passing, c.advice = true, "wait"
+	case !compacts && !othersTakeMuch: // shards may have some garbage that only a rewrite by hand would free
+		c.what = "automatic compaction is off, so deleted data keeps its room"
+		c.advice = deleteAdvice + "; then " + t.adviseCompactionByHand(objects.Buckets > 0)
+	case !othersTakeMuch:
+		c.what = "there is too little deleted data for a compaction to help"
+		c.advice = deleteAdvice + "; or add a disk or a volume server"
+	default:
+		c.what = "no compaction would help"
+	}
+	if !c.passing && othersTakeMuch {
+		c.what += fmt.Sprintf("; files that are not volumes take %s of %s, and may belong to another program",
 			cluster.Bytes(otherBytes), cluster.Bytes(s.Disk.AllB))
 	}
-	return cause
-}
-
-// fullDisk is what the leader knows about a full disk, and about the work that could free room on it.
-type fullDisk struct {
-	placement.Shortage
-	at             placement.Location
-	work           placement.RoomWork
-	moves          *moveTracker
-	objects        cluster.S3Contents // zero without S3
-	compacts       bool               // automatic compaction is on
-	othersTakeMuch bool               // see otherFilesOn
-}
-
-// firstCause returns the first reason that applies for why the disk is still full. It looks at the work under way, then
-// at the garbage in volumes, and then at the deleted objects of S3. compactByHand is the advice that replaces automatic
-// compaction.
-func (d *fullDisk) firstCause(compactByHand string) fullCause {
-	freeableBytes := compactableBytes(d.Shortage)
-	hasDeletedObjects, deletedSize := d.objects.GarbageBytes > 0, cluster.Bytes(d.objects.GarbageBytes)
-	removesObjects := d.compacts && d.objects.AheadSeconds == 0 // none are removed while S3's time is ahead
-	switch {
-	case d.work.IsComing() && freeableBytes == 0: // with garbage to compact, a later case names the amount
-		return passingCause("room is coming: %s", describeRoomWork(d.work))
-	case d.moves.isRelieving(d.at):
-		return passingCause("room is coming: volumes are moving to a disk that has space")
-	case freeableBytes > 0 && d.compacts:
-		return passingCause("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(freeableBytes))
-	case freeableBytes > 0:
-		what := fmt.Sprintf("%s of deleted data is not freed, because automatic compaction is off",
-			cluster.Bytes(freeableBytes))
-		return fullCause{what: what, advice: compactByHand}
-	case hasDeletedObjects && d.objects.GarbageHeld:
-		what := fmt.Sprintf("a backup is running, and holds %s of deleted and replaced objects", deletedSize)
-		return fullCause{what: what, advice: "wait until the backup has ended, or add a disk or a volume server"}
-	case len(d.Garbage) > 0: // none of it can be compacted
-		what, advice := describeStuckGarbage(d.Shortage)
-		return fullCause{what: what, advice: advice}
-	case hasDeletedObjects && d.objects.Undeletable != "":
-		what := fmt.Sprintf("%s of deleted and replaced objects cannot be removed (%s)",
-			deletedSize, d.objects.Undeletable)
-		return fullCause{what: what, advice: d.objects.HowToDelete()}
-	case hasDeletedObjects && removesObjects:
-		return passingCause("room is coming: %s of deleted and replaced objects are being removed", deletedSize)
-	}
-	return d.causeWithoutGarbage(compactByHand)
-}
-
-// causeWithoutGarbage says what helps a full disk on which no garbage is about to be freed.
-func (d *fullDisk) causeWithoutGarbage(compactByHand string) fullCause {
-	switch {
-	case d.othersTakeMuch:
-		return fullCause{what: "no compaction would help", advice: freeSpaceAdvice}
-	case !d.compacts: // shards may have some garbage that only a rewrite by hand would free
-		return fullCause{
-			what:   "automatic compaction is off, so deleted data keeps its room",
-			advice: deleteAdvice + "; then " + compactByHand,
-		}
-	}
-	return fullCause{
-		what:   "there is too little deleted data for a compaction to help",
-		advice: deleteAdvice + "; or add a disk or a volume server",
-	}
-}
-
-// passingCause returns a cause that ends without an operator.
-func passingCause(format string, args ...any) fullCause {
-	return fullCause{passing: true, what: fmt.Sprintf(format, args...), advice: "wait"}
+	return c
 }
 
 // compactableBytes adds up the garbage whose compaction nothing prevents.
@@ -235,9 +199,8 @@ func (t *term) adviseCompactionByHand(hasBuckets bool) string {
 func otherFilesOn(s placement.Shortage) (bytes int64, takeMuch bool) {
 	used := int64(s.Disk.AllB - min(s.Disk.FreeB, s.Disk.AllB))
 	bytes = used - s.Stored
-	fillAQuarter := bytes >= int64(s.Disk.AllB/4)
 	haveEatenReserve := s.Disk.FreeB < s.Disk.MinFreeB/2 && bytes >= missingRoom(s.Disk)
-	return bytes, fillAQuarter || haveEatenReserve
+	return bytes, bytes >= int64(s.Disk.AllB/4) || haveEatenReserve
 }
 
 // missingRoom returns how much a full disk lacks to take new files. With that much, any of its volumes can be
@@ -307,9 +270,8 @@ func (f *roomForecast) noteSurvey(coming bool, now time.Time) {
 // explain replaces the error err of a request for a volume by volume.ErrRoomComing, if the request lacks only
 // space and room may be coming. The upload then waits instead of failing.
 func (f *roomForecast) explain(view placement.View, req GrowRequest, err error, now time.Time) error {
-	meetsFullDisk := errors.Is(err, volume.ErrNoSpace) && f.fullDisks > 0
 	mayBeComing := f.coming || !now.After(f.unknownUntil)
-	if !meetsFullDisk || !mayBeComing {
+	if !errors.Is(err, volume.ErrNoSpace) || f.fullDisks == 0 || !mayBeComing {
 		return err
 	}
 	if _, placeErr := placement.ChooseNodes(view, req); placeErr == nil { // it fits, so it was refused for another reason

@@ -59,7 +59,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	problems = append(problems, withDownServers(v, returnMayEndLoss, lostObjectProblems(v)...)...)
 	problems = append(problems, metadataHostProblems(v)...)
 	problems = append(problems, targetProblems(s.Targets)...)
-	if areContentsKnown := s.Contents != nil; areContentsKnown {
+	if s.Contents != nil {
 		problems = append(problems, s3ContentsProblems(v)...)
 		problems = append(problems, encryptionProblems(s.NamesState)...)
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)
@@ -92,38 +92,32 @@ func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
 // down, which have a problem already.
 func metadataMemberProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	for _, m := range v.S3.Members {
-		if !isMasterDown(v, m.ID) && !isOnFaultyDisk(v, m.ID) {
-			problems = append(problems, about(m.Address, runningMemberProblems(v, m)...)...)
+		isDown := func(o cluster.ViewMaster) bool { return o.ID == m.ID && m.ID != "" && !o.Alive }
+		if slices.ContainsFunc(v.Masters, isDown) || isOnFaultyDisk(v, m.ID) {
+			continue
 		}
-	}
-	return problems
-}
-
-func isMasterDown(v *cluster.View, id cluster.NodeID) bool {
-	return id != "" && slices.ContainsFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.ID == id && !m.Alive })
-}
-
-// runningMemberProblems reports all trouble that one running master has with S3.
-func runningMemberProblems(v *cluster.View, m cluster.NamesMember) (problems []cluster.ViewProblem) {
-	if p, ok := metadataMemberProblem(v.S3, m); ok {
-		problems = append(problems, p)
-	}
-	if m.Damage != "" {
-		problems = append(problems, metadataDamageProblem(v, m))
-	}
-	if m.Full {
-		problems = append(problems, metadataDiskProblem(v.S3, m))
-	}
-	if m.AuditTrouble != "" {
-		p := warnProblem(auditDrops, "master %s: the audit log of S3 is incomplete: %s", m.Address, m.AuditTrouble)
-		problems = append(problems, withFirstStep(p,
-			"make sure that weedd can write the file in s3.audit_log, and that its disk has space"))
-	}
-	if m.FailingIssuer != "" {
-		p := warnProblem(issuerFails, "master %s cannot fetch the keys of the issuer %s, so sign-ins may fail",
-			m.Address, m.FailingIssuer)
-		problems = append(problems, withFirstStep(p,
-			"see the cause with weedd s3 explain --sign-ins, and correct s3.issuers or start the provider"))
+		first := len(problems)
+		if p, ok := metadataMemberProblem(v.S3, m); ok {
+			problems = append(problems, p)
+		}
+		if m.Damage != "" {
+			problems = append(problems, metadataDamageProblem(v, m))
+		}
+		if m.Full {
+			problems = append(problems, metadataDiskProblem(v.S3, m))
+		}
+		if m.AuditTrouble != "" {
+			p := warnProblem(auditDrops, "master %s: the audit log of S3 is incomplete: %s", m.Address, m.AuditTrouble)
+			problems = append(problems, withFirstStep(p,
+				"make sure that weedd can write the file in s3.audit_log, and that its disk has space"))
+		}
+		if m.FailingIssuer != "" {
+			p := warnProblem(issuerFails, "master %s cannot fetch the keys of the issuer %s, so sign-ins may fail",
+				m.Address, m.FailingIssuer)
+			problems = append(problems, withFirstStep(p,
+				"see the cause with weedd s3 explain --sign-ins, and correct s3.issuers or start the provider"))
+		}
+		about(m.Address, problems[first:]...) // sets their subject in place
 	}
 	return problems
 }
@@ -131,19 +125,16 @@ func runningMemberProblems(v *cluster.View, m cluster.NamesMember) (problems []c
 // metadataMemberProblem reports a member of the metadata's raft group that has stopped, lags behind, has no vote yet,
 // or is no known master. It returns false if there is nothing to report.
 func metadataMemberProblem(s *cluster.ViewS3, m cluster.NamesMember) (p cluster.ViewProblem, ok bool) {
-	isKnownMaster := m.ID != ""
 	switch {
-	case isKnownMaster && m.Error != "":
+	case m.ID != "" && m.Error != "":
 		p = errorProblem(metadataStopped, "master %s has stopped keeping the metadata of S3: %s", m.Address, m.Error)
 		return withFirstStep(p, "remove that cause, unless it is damage; "+
 			"weedd doctor on its host checks the disk, and who owns the files; "+
 			"the master rejoins by itself, "+
 			"and replaces damaged metadata from the other masters if they have a leader"), true
-	case !s.IsServed(): // unservedProblem reports that
+	case !s.IsServed() || m.Voter && m.Current: // unservedProblem reports it, or the member is healthy
 		return p, false
-	case m.Voter && m.Current: // it is healthy
-		return p, false
-	case !isKnownMaster:
+	case m.ID == "":
 		p = warnProblem(metadataBehind, "the metadata of S3 still counts %s toward its majority: %s",
 			m.Address, cmp.Or(m.Error, "it has not been seen"))
 	case !m.Voter:

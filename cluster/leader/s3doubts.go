@@ -96,12 +96,10 @@ func (a *adviser) isOfEarlierStore(e *volume.Entry) bool {
 func (a *adviser) blockingBlobProblems(
 	p cluster.ViewProblem, node volume.NodeID, e *volume.Entry,
 ) []cluster.ViewProblem {
-	feedsNewCopy := node == e.Primary && len(e.Joining) > 0
-	refusesDamage := func(n placement.Node) bool {
-		takesPart := n.ID == node || volume.HasNode(e.Joining, n.ID)
-		return takesPart && n.RefusesDamage
+	isOldHolder := func(n placement.Node) bool {
+		return n.RefusesDamage && (n.ID == node || volume.HasNode(e.Joining, n.ID))
 	}
-	if !feedsNewCopy || !slices.ContainsFunc(a.observed.Nodes, refusesDamage) {
+	if node != e.Primary || len(e.Joining) == 0 || !slices.ContainsFunc(a.observed.Nodes, isOldHolder) {
 		return nil
 	}
 	p.What += "; no new copy can join while its volume servers run a release before 0.5.0"

@@ -47,11 +47,9 @@ func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 	return problems
 }
 
-// missingKeyProblem reports the masters that lack the encryption key id. with and without are the masters that have it
-// and that lack it. isActive says that new objects are encrypted with this key.
-//
-// The problem is an error, which holds up restarts, if some master has the key or if the key is active.
-// Otherwise the store has gone on with another key, and it is only a warning.
+// missingKeyProblem reports the masters that lack the encryption key id. The problem is an error, which holds up
+// restarts, if some master has the key, or if the key is active, which means that new objects are encrypted with it.
+// Otherwise the store has gone on with another key, and a restart risks nothing more.
 func missingKeyProblem(id string, isActive bool, with, without []cluster.NamesMember) cluster.ViewProblem {
 	keyName := "encryption key " + id
 	if isActive {

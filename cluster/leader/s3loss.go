@@ -73,32 +73,19 @@ func cutTailSteps(v *cluster.View) (steps []string) {
 func cutTailDirs(v *cluster.View) (hosts []volume.NodeID, dirs map[volume.NodeID][]string) {
 	dirs = map[volume.NodeID][]string{}
 	for _, n := range v.Nodes {
-		found := cutTailDirsOn(n, v.S3)
-		if len(found) == 0 {
-			continue
+		for _, tail := range n.CutTails {
+			if !n.Alive || tail.Lost || tail.Collection != volume.ReservedCollection(v.S3.Store) {
+				continue
+			}
+			isAnotherHost := dirs[n.ID] == nil && !v.IsOneHost()
+			if len(hosts) == 0 || isAnotherHost {
+				hosts = append(hosts, n.ID)
+			}
+			host := hosts[len(hosts)-1]
+			dirs[host] = append(dirs[host], volume.ShellQuote(path.Dir(tail.Path)))
 		}
-		host := n.ID
-		if v.IsOneHost() && len(hosts) > 0 {
-			host = hosts[0] // the first node with such directories names the only host
-		} else {
-			hosts = append(hosts, host)
-		}
-		dirs[host] = append(dirs[host], found...)
 	}
 	return hosts, dirs
-}
-
-// cutTailDirsOn returns the quoted directories in which n keeps records of S3 that were cut off; none if n is down.
-func cutTailDirsOn(n cluster.ViewNode, s3 *cluster.ViewS3) (dirs []string) {
-	if !n.Alive {
-		return nil
-	}
-	for _, tail := range n.CutTails {
-		if !tail.Lost && tail.Collection == volume.ReservedCollection(s3.Store) {
-			dirs = append(dirs, volume.ShellQuote(path.Dir(tail.Path)))
-		}
-	}
-	return dirs
 }
 
 // metadataDamageProblem reports a master that has found damage in its database of S3's metadata, and runs on until it

@@ -50,14 +50,12 @@ var lossesOfS3 = []problemType{objectsLost, sweepStopped, sweepSpares, metadataD
 // adviseOnOutOfReach puts a step before all advice to accept a loss of objects, while some data of S3 is out of reach:
 // mend that first, since the objects may not be lost at all.
 func adviseOnOutOfReach(v *cluster.View) {
-	if v.OutOfReach == "" {
-		return
-	}
 	for i, p := range v.Problems {
-		if isOfType(p, lossesOfS3...) && p.Command != "" {
-			p.What = strings.Replace(p.What, surelyUnreadable, "may be unreadable", 1)
-			v.Problems[i] = withFirstStep(p, "mend the other problems first, because %s%s%s",
-				v.OutOfReach, cluster.Then, p.First)
+		if v.OutOfReach == "" || p.Command == "" || !isOfType(p, lossesOfS3...) {
+			continue
 		}
+		p.What = strings.Replace(p.What, surelyUnreadable, "may be unreadable", 1)
+		v.Problems[i] = withFirstStep(p, "mend the other problems first, because %s%s%s",
+			v.OutOfReach, cluster.Then, p.First)
 	}
 }

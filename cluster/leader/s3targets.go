@@ -54,20 +54,29 @@ func targetProblems(targets []cluster.S3Target) (problems []cluster.ViewProblem)
 
 // deliveryProblem reports the first of the reasons why a target lacks changes. It returns false if there is none.
 func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
-	failingFor := time.Duration(t.FailingSeconds) * time.Second
-	backlogAge := time.Duration(t.OldestSeconds) * time.Second
-	isFarBehind := backlogAge >= backlogPatience
+	failingFor, backlogAge := time.Duration(t.FailingSeconds)*time.Second, time.Duration(t.OldestSeconds)*time.Second
 	// failingFor starts at 0 with each new leader. So a short failure also counts as long if the backlog is old.
-	hasLongFailed := failingFor >= failurePatience || failingFor > 0 && isFarBehind
-	comparisonFails := t.Backlog == 0 && t.LastError != "" // without a backlog, the error is not that of a change
+	hasLongFailed := failingFor >= failurePatience || failingFor > 0 && backlogAge >= backlogPatience
 	switch {
 	case t.BucketGone:
 		p = warnProblem(targetBucketGone,
 			"%s has lost its source: that bucket was deleted, and a new bucket of the same name would not be copied",
 			t.Title())
 		return withCommand(p, "", "weedd s3 target remove", t.Name), true
+	case t.Paused == cluster.PausedByOperator:
+		p = infoProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
+		if t.Bucket != "" {
+			p = withFirstStep(p, "if clients have written to a mirror, copy their changes back, because resuming undoes them")
+		}
+		return withCommand(p, "", "weedd s3 target resume", t.Name), true
 	case t.Paused != "":
-		return withCommand(pausedTargetProblem(t), "", "weedd s3 target resume", t.Name), true
+		p = warnProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
+		p = withFirstStep(p, "make sure that it should get this cluster's changes")
+		if t.Bucket != "" {
+			p = withFirstStep(p, "it may have newer objects than the bucket: "+
+				"save what you need of those that weedd s3 target compare %s lists", t.Name)
+		}
+		return withCommand(p, "", "weedd s3 target resume", t.Name), true
 	case t.Promoted:
 		p = warnProblem(targetPromoted, "%s was promoted, and accepts no changes from this cluster", t.Title())
 		return withFirstStep(p, `send the bucket's writers to that site, and follow "Failing back" in SECOND-SITE.md`), true
@@ -85,11 +94,11 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 		return withFirstStep(p,
 			"remove the cause, and weedd tries them again by itself; weedd s3 target list names one (%s)",
 			t.LastError), true
-	case isFarBehind:
+	case backlogAge >= backlogPatience:
 		p = warnProblem(targetBehind, "%s is %v behind", t.Title(), backlogAge)
 		return withFirstStep(p,
 			"wait while its backlog shrinks; if it grows, the target or the link is too slow for the writes"), true
-	case t.Incomplete && comparisonFails:
+	case t.Incomplete && t.Backlog == 0 && t.LastError != "": // without a backlog, the error is not that of a change
 		p = warnProblem(targetIncomplete, "%s may lack objects, because its first copy or comparison fails", t.Title())
 		return withFirstStep(p, "remove the cause, and weedd goes on by itself (%s)", t.LastError), true
 	case t.Incomplete:
@@ -97,24 +106,4 @@ func deliveryProblem(t cluster.S3Target) (p cluster.ViewProblem, ok bool) {
 			"%s may lack more than its backlog, until its first copy or comparison has finished", t.Title()), true
 	}
 	return p, false
-}
-
-// pausedTargetProblem reports a paused target, and what to check before it is resumed. It is a warning unless an
-// operator has paused the target.
-func pausedTargetProblem(t cluster.S3Target) cluster.ViewProblem {
-	copiesBucket := t.Bucket != ""
-	if t.Paused == cluster.PausedByOperator {
-		p := infoProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
-		if copiesBucket {
-			return withFirstStep(p,
-				"if clients have written to a mirror, copy their changes back, because resuming undoes them")
-		}
-		return p
-	}
-	p := warnProblem(targetPaused, "%s is paused %s", t.Title(), t.Paused)
-	if copiesBucket {
-		return withFirstStep(p, "it may have newer objects than the bucket: "+
-			"save what you need of those that weedd s3 target compare %s lists", t.Name)
-	}
-	return withFirstStep(p, "make sure that it should get this cluster's changes")
 }

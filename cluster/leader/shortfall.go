@@ -37,20 +37,19 @@ func (t *term) fillShortfalls(
 	for i, n := range v.Nodes {
 		v.Nodes[i].Shortfall = placement.Shortfall(observed, n.ID, allDirs)
 	}
+	add := func(lost ...cluster.NodeID) {
+		worst = append(worst, shortfall{lost, placement.NotRebuilt(observed, lost...)})
+	}
 	byShortfall := func(a, b cluster.ViewNode) int { return cmp.Compare(a.Shortfall, b.Shortfall) }
 	if n := slices.MaxFunc(v.Nodes, byShortfall); n.Shortfall > 0 {
-		worst = append(worst, shortfallAfter(observed, n.ID))
+		add(n.ID)
 	}
 	if v.Disks.SurvivesTwo {
 		if pair := worstPair(v.Nodes, observed); pair != nil {
-			worst = append(worst, shortfallAfter(observed, pair...))
+			add(pair...)
 		}
 	}
 	return worst
-}
-
-func shortfallAfter(observed placement.View, lost ...cluster.NodeID) shortfall {
-	return shortfall{lost: lost, bytes: placement.NotRebuilt(observed, lost...)}
 }
 
 // worstPair returns the two disks whose loss would leave the most data without room; nil if all data would fit. Each
@@ -80,8 +79,7 @@ func sizeOfDisks(n cluster.ViewNode) (size uint64) {
 // shortfallProblems warns that the data of a dead disk would have no room on the others. It is silent while a disk is
 // faulty or drained, because that disk's problem has the advice, and while reports are missing.
 func shortfallProblems(v *cluster.View, worst []shortfall) []cluster.ViewProblem {
-	hasDiskOutOfUse := len(v.Disks.Faulty()) > 0 || len(v.Drains) > 0
-	if len(worst) == 0 || hasDiskOutOfUse || v.AwaitsReports() {
+	if len(worst) == 0 || len(v.Disks.Faulty())+len(v.Drains) > 0 || v.AwaitsReports() {
 		return nil
 	}
 	var sentences []string

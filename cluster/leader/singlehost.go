@@ -31,9 +31,6 @@ type singleHostCount struct {
 	collections      map[string]bool // of those with one copy
 }
 
-// total returns how many volumes depend on one host.
-func (c *singleHostCount) total() int { return c.single + c.together }
-
 // newSingleHostCount returns a counter of the volumes that depend on one host. It numbers the hosts from 1, and notes
 // the host of each node. If the cluster is only the disks of one host, each disk counts as a host. If fewer than two
 // hosts are left after the drains, no volume could do better, and it returns the zero value, which counts nothing.
@@ -46,11 +43,13 @@ func newSingleHostCount(nodes []placement.Node, isOnlyDisks bool) singleHostCoun
 	}
 	hostOfNode, numberOfHost, stayingHosts := map[volume.NodeID]int{}, map[string]int{}, map[string]bool{}
 	for _, n := range nodes {
-		host := string(n.ID)
-		if !isOnlyDisks {
-			host = presumedHost(n, runningURLs)
+		// A node whose host is unknown counts as a host of its own: it has no URL, or a running node has that URL now.
+		host := cmp.Or(hostOf(n.URL), string(n.ID))
+		hasLostItsURL := !n.Alive && !n.Replaced && runningURLs[n.URL]
+		if isOnlyDisks || hasLostItsURL {
+			host = string(n.ID)
 		}
-		if _, isNumbered := numberOfHost[host]; !isNumbered {
+		if numberOfHost[host] == 0 {
 			numberOfHost[host] = len(numberOfHost) + 1
 		}
 		hostOfNode[n.ID] = numberOfHost[host]
@@ -64,16 +63,6 @@ func newSingleHostCount(nodes []placement.Node, isOnlyDisks bool) singleHostCoun
 	return singleHostCount{hosts: hostOfNode, collections: map[string]bool{}}
 }
 
-// presumedHost returns the host in the URL of n. A node whose host is unknown counts as a host of its own, named by its
-// id. That is so if it has no URL, or if it is down but may return, and a running node has its URL now.
-func presumedHost(n placement.Node, runningURLs map[string]bool) string {
-	mayReturn := !n.Alive && !n.Replaced
-	if mayReturn && runningURLs[n.URL] {
-		return string(n.ID)
-	}
-	return cmp.Or(hostOf(n.URL), string(n.ID))
-}
-
 // add counts vol if it depends on one host. It skips volumes that have no live files, and those that lack
 // copies, which have a problem of their own.
 func (c *singleHostCount) add(vol *cluster.ViewVolume) {
@@ -83,9 +72,8 @@ func (c *singleHostCount) add(vol *cluster.ViewVolume) {
 	}
 	best := vol.Best()
 	hasLiveFiles := best != nil && best.Files > best.Deleted && e.State != volume.StateExpired
-	lacksCopies := len(e.InSync) < e.Copies()
 	switch {
-	case !hasLiveFiles || lacksCopies:
+	case !hasLiveFiles || len(e.InSync) < e.Copies():
 	case e.Spec.Placement.Copies() == 1:
 		c.single++
 		c.collections[e.Spec.Collection] = true
@@ -125,34 +113,24 @@ func (c *singleHostCount) problems(seen placement.View, s3 *cluster.ViewS3) []cl
 // dependsOnOneHost reports whether there is a host without which the volume cannot be read: the other hosts have no
 // copy in sync, or too few shards. hosts numbers the host of each node.
 func dependsOnOneHost(e *volume.Entry, hosts map[volume.NodeID]int) bool {
+	inShards := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
 	hostOfCopy := make([]int, 0, 32) // the capacity keeps it on the stack
 	for _, h := range e.InSync {
 		hostOfCopy = append(hostOfCopy, hosts[h.Node])
 	}
-	for _, host := range hostOfCopy {
-		if !isReadableWithout(e, host, hostOfCopy) {
-			return true
+	return slices.ContainsFunc(hostOfCopy, func(down int) bool {
+		copiesLeft, shardsLeft := 0, uint32(0) // shardsLeft has one bit for each shard
+		for i, h := range e.InSync {
+			if hostOfCopy[i] == down {
+				continue
+			}
+			copiesLeft++
+			if inShards {
+				shardsLeft |= e.Coding.Shards(h.Copy)
+			}
 		}
-	}
-	return false
-}
-
-// isReadableWithout reports whether the volume can be read while the host with the number down is gone. hostOfCopy has
-// the number of the host for each copy in e.InSync.
-func isReadableWithout(e *volume.Entry, down int, hostOfCopy []int) bool {
-	inShards := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
-	copiesLeft, shardsLeft := 0, uint32(0) // shardsLeft has one bit for each shard
-	for i, h := range e.InSync {
-		if hostOfCopy[i] == down {
-			continue
-		}
-		copiesLeft++
-		if inShards {
-			shardsLeft |= e.Coding.Shards(h.Copy)
-		}
-	}
-	lacksShards := inShards && bits.OnesCount32(shardsLeft) < e.Coding.Data // so many are needed to read
-	return copiesLeft > 0 && !lacksShards
+		return copiesLeft == 0 || inShards && bits.OnesCount32(shardsLeft) < e.Coding.Data
+	})
 }
 
 // withReplicationCommands adds to p the commands that give the volumes of these collections a second copy, for at
@@ -173,8 +151,8 @@ func withReplicationCommands(p cluster.ViewProblem, seen placement.View, collect
 }
 
 // replicationCommand returns the command that gives a second copy to the volumes of a collection that have only one.
-// The command names single volumes if the collection also has volumes with another replication, which must keep it.
-// The error says why the nodes allow no second copy.
+// It chooses the nearest placement that the nodes allow; if they allow none, the error says why the nearest fails. The
+// command names single volumes if the collection also has volumes with another replication, which must keep it.
 func replicationCommand(seen placement.View, collection string) (command string, err error) {
 	var singleCopyIDs []string
 	diskTypes, otherPlacements := map[volume.DiskType]bool{}, map[volume.Placement]bool{}
@@ -188,34 +166,22 @@ func replicationCommand(seen placement.View, collection string) (command string,
 			otherPlacements[spec.Placement] = true
 		}
 	}
-	twoCopies, err := nearestTwoCopies(seen, collection, diskTypes)
-	if err != nil {
-		return "", err
-	}
-	// A command for the whole collection does no harm to the volumes that have this placement already.
-	delete(otherPlacements, twoCopies)
-	if len(otherPlacements) > 0 {
-		return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(singleCopyIDs, ","), twoCopies), nil
-	}
-	if strings.HasPrefix(collection, "-") { // it would be read as a flag
-		return fmt.Sprintf("weedd replication -- %s %s", volume.ShellQuote(collection), twoCopies), nil
-	}
-	return fmt.Sprintf("weedd replication %s %s", volume.ShellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
-}
-
-// nearestTwoCopies returns a replication with two copies that the nodes allow on all the disk types. It prefers the one
-// that keeps the copies closest together. If they allow none, the error says why the closest fails.
-func nearestTwoCopies(
-	seen placement.View, collection string, disks map[volume.DiskType]bool,
-) (_ volume.Placement, firstRefusal error) {
 	for _, twoCopies := range []volume.Placement{1, 10, 100} { // 001, 010, 100: another server, rack, data center
-		err := checkReplicationOn(seen, volume.Spec{Collection: collection, Placement: twoCopies}, disks)
-		if err == nil {
-			return twoCopies, nil
+		refused := checkReplicationOn(seen, volume.Spec{Collection: collection, Placement: twoCopies}, diskTypes)
+		err = cmp.Or(err, refused) // the nearest placement's refusal is kept
+		if refused != nil {
+			continue
 		}
-		firstRefusal = cmp.Or(firstRefusal, err)
+		delete(otherPlacements, twoCopies) // volumes that have it already would not change
+		if len(otherPlacements) > 0 {
+			return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(singleCopyIDs, ","), twoCopies), nil
+		}
+		if strings.HasPrefix(collection, "-") { // it would be read as a flag
+			return fmt.Sprintf("weedd replication -- %s %s", volume.ShellQuote(collection), twoCopies), nil
+		}
+		return fmt.Sprintf("weedd replication %s %s", volume.ShellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
 	}
-	return 0, firstRefusal
+	return "", err
 }
 
 // checkReplicationOn tries spec on each of the disk types, and returns the first refusal.
@@ -228,35 +194,28 @@ func checkReplicationOn(seen placement.View, spec volume.Spec, disks map[volume.
 }
 
 // soleRoleProblems reports a role that only one of several hosts has. In a cluster without S3 that role is the
-// master. With S3 it is the port of S3, and metadataHostProblems reports on the masters.
+// master. With S3 it is the port of S3, and metadataHostProblems reports on the masters. Ports are judged only while S3
+// is served and all its masters take part, because the port of a master that is down is not known.
 func soleRoleProblems(v *cluster.View) []cluster.ViewProblem {
 	masterHosts := map[string]bool{}
 	for _, m := range v.Masters {
 		masterHosts[hostOf(m.Address)] = true
 	}
-	if v.S3 == nil {
-		if len(masterHosts) == 1 {
-			return soleMasterHostProblems(v.Masters[0], v.Nodes)
+	if v.S3 == nil && len(masterHosts) == 1 {
+		host := hostOf(v.Masters[0].Address)
+		isElsewhere := func(n cluster.ViewNode) bool {
+			return n.ID != v.Masters[0].ID && n.URL != "" && hostOf(n.URL) != host
 		}
+		if slices.ContainsFunc(v.Nodes, isElsewhere) {
+			p := infoProblem(mastersOnOneHost, "one host down would stop new uploads and lookups: only %s runs a master", host)
+			return []cluster.ViewProblem{withFirstStep(p,
+				"if that matters, run masters on three hosts; they join by themselves")}
+		}
+	}
+	if v.S3 == nil || !v.S3.IsServed() || !v.S3.IsWhole() || len(masterHosts) < 2 {
 		return nil
 	}
-	allPortsAreKnown := v.S3.IsServed() && v.S3.IsWhole() // a master that is down does not tell its port
-	if allPortsAreKnown && len(masterHosts) > 1 {
-		return solePortProblems(v.S3)
-	}
-	return nil
-}
-
-// soleMasterHostProblems reports that all masters are on the host of master, if some volume server is on another host.
-func soleMasterHostProblems(master cluster.ViewMaster, nodes []cluster.ViewNode) []cluster.ViewProblem {
-	host := hostOf(master.Address)
-	isElsewhere := func(n cluster.ViewNode) bool { return n.ID != master.ID && n.URL != "" && hostOf(n.URL) != host }
-	if !slices.ContainsFunc(nodes, isElsewhere) {
-		return nil
-	}
-	p := infoProblem(mastersOnOneHost, "one host down would stop new uploads and lookups: only %s runs a master", host)
-	return []cluster.ViewProblem{withFirstStep(p,
-		"if that matters, run masters on three hosts; they join by themselves")}
+	return solePortProblems(v.S3)
 }
 
 // solePortProblems warns if the masters that have a port for S3 are all on one host.

@@ -67,49 +67,37 @@ func (s *spaceState) sum(
 ) (space cluster.ViewSpace) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	disks := usableDisks(nodes, drainOf)
-	for node, ofNode := range disks {
-		for _, d := range ofNode {
-			freeable := s.prospect.Freeable[placement.Location{Node: node, Dir: d.Dir}]
+	isOut := func(n cluster.ViewNode) bool { return !n.Alive || drainOf(n.ID).Node }
+	nodes = slices.DeleteFunc(slices.Clone(nodes), isOut)
+	isUsable := func(n cluster.ViewNode, d volume.DiskReport) bool {
+		return (d.Fenced == "" || d.Full) && !drainOf(n.ID).Has(d.Dir) // a full directory is fenced too
+	}
+	sharers := map[string]int64{} // how many directories each known file system has
+	for _, n := range nodes {
+		for _, d := range n.Disks {
+			if isUsable(n, d) && d.Device != "" {
+				sharers[d.Device]++
+			}
+		}
+	}
+	disks := map[volume.NodeID][]placement.SharedDisk{}
+	for _, n := range nodes {
+		for _, d := range n.Disks {
+			if !isUsable(n, d) {
+				continue
+			}
+			freeable := s.prospect.Freeable[placement.Location{Node: n.ID, Dir: d.Dir}]
+			shares := max(sharers[d.Device], 1) // directories on one file system all report its free space
 			aboveReserve := max(int64(d.FreeB)-int64(d.MinFreeB), 0)
 			space.Freeable += freeable
-			// Directories on one file system all report its free space, so each gets an equal share of it.
-			space.Available += freeable + aboveReserve/d.Sharers
+			space.Available += freeable + aboveReserve/shares
+			disks[n.ID] = append(disks[n.ID], placement.SharedDisk{DiskReport: d, Sharers: shares})
 		}
 	}
 	usable := s.prospect.Usable(disks, spec)
 	space.Usable, space.Even, space.Copies = usable.Bytes, usable.Even, spec.Placement.Copies()
 	space.DataShards, space.ParityShards = usable.Data, usable.Parity
 	return space
-}
-
-// usableDisks returns the directories of the running nodes that are neither drained nor faulty. Each says how many of
-// them share its file system.
-func usableDisks(
-	nodes []cluster.ViewNode, drainOf func(volume.NodeID) volume.DrainOrder,
-) map[volume.NodeID][]placement.SharedDisk {
-	disks, dirsOnDevice := map[volume.NodeID][]placement.SharedDisk{}, map[string]int64{}
-	for _, n := range nodes {
-		if !n.Alive {
-			continue
-		}
-		for _, d := range n.Disks {
-			isFaulty := d.Fenced != "" && !d.Full // a full directory is fenced too
-			if isFaulty || drainOf(n.ID).Has(d.Dir) {
-				continue
-			}
-			disks[n.ID] = append(disks[n.ID], placement.SharedDisk{DiskReport: d})
-			if d.Device != "" {
-				dirsOnDevice[d.Device]++
-			}
-		}
-	}
-	for _, ofNode := range disks {
-		for i, d := range ofNode {
-			ofNode[i].Sharers = max(dirsOnDevice[d.Device], 1)
-		}
-	}
-	return disks
 }
 
 // deletedObjects says whether deleted objects of S3 can be counted on for room. areRemovable says that their blobs can
@@ -120,13 +108,11 @@ func (t *term) deletedObjects(s3 *cluster.ViewS3) (objects *cluster.S3Contents, 
 		return nil, false
 	}
 	objects = s3.Contents
-	isHeldByBackup, deletesFail, timeIsAhead := objects.GarbageHeld, objects.Undeletable != "", objects.AheadSeconds > 0
-	mustStay := isHeldByBackup || deletesFail || timeIsAhead
-	return objects, !mustStay
+	return objects, !objects.GarbageHeld && objects.Undeletable == "" && objects.AheadSeconds <= 0
 }
 
-// addDeletedObjects adds to v.Space the room that deleted objects of S3 still take, if it is freed when uploads need
-// it. The volumes count their blobs as live until those are deleted, so v.Space lacks that room.
+// addDeletedObjects adds the room of deleted S3 objects to v.Space, provided that their blobs can be removed on demand.
+// The volumes still count those blobs as live data, so v.Space does not include that room yet.
 func (t *term) addDeletedObjects(v *cluster.View) {
 	objects, areRemovable := t.deletedObjects(v.S3)
 	if !areRemovable {
@@ -137,28 +123,21 @@ func (t *term) addDeletedObjects(v *cluster.View) {
 	if s3Volumes.Degraded > 0 { // a volume that lacks a copy is not compacted
 		return
 	}
-	deletedShare := shareToDelete(s3Volumes, objects)
+	// The metadata may still count blobs that the volumes already report as garbage. They must not count twice.
+	liveWithoutObject := max(s3Volumes.Bytes-s3Volumes.Garbage-objects.Bytes, 0)
+	toDelete := min(objects.GarbageBytes, liveWithoutObject)
+	deletedShare := float64(toDelete) / float64(max(s3Volumes.Bytes, 1))
 	freedBytes := int64(deletedShare * float64(s3Volumes.Disk)) // on the disks, with all copies and shards
 	v.Space.Freeable += freedBytes
 	v.Space.Available += freedBytes
 	v.Space.Even += freedBytes // the part of Available that shards can take
 	// Usable is in bytes of new data, without its further copies or its parity. If data goes into shards, Usable counts
 	// the stored data as shards already, so each deleted byte makes room for one new byte.
-	if goesIntoShards := v.Space.DataShards > 0; goesIntoShards {
+	if v.Space.DataShards > 0 {
 		v.Space.Usable += int64(deletedShare * float64(s3Volumes.Bytes))
 	} else {
 		v.Space.Usable += freedBytes / int64(v.Space.Copies)
 	}
-}
-
-// shareToDelete returns the share of the bytes in S3's volumes, from 0 to 1, that belongs to deleted objects and that
-// the volumes still count as live. blobs has the totals of those volumes.
-func shareToDelete(blobs cluster.ViewGroup, objects *cluster.S3Contents) float64 {
-	live := blobs.Bytes - blobs.Garbage
-	liveWithoutObject := max(live-objects.Bytes, 0)
-	// The metadata may still count blobs that the volumes already report as garbage. They must not count twice.
-	toDelete := min(objects.GarbageBytes, liveWithoutObject)
-	return float64(toDelete) / float64(max(blobs.Bytes, 1))
 }
 
 // mainSpec returns the spec for which the status reckons space and survival. That is the spec of S3 while the store
@@ -172,43 +151,28 @@ func (t *term) mainSpec(cat *catalog.Catalog, v *cluster.View, usual volume.Plac
 	return volume.Spec{Collection: s3Collection, Placement: cat.Replication(s3Collection, t.opt.DefaultReplication)}
 }
 
-// nearlyFullProblems warns when nine tenths of what uploads can fill are taken.
+// nearlyFullProblems warns when nine tenths of what uploads can fill are taken. A node that is down, and a faulty
+// disk, have problems of their own.
 func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
-	if !isSpaceKnown(v) {
+	isUnsizedOrFaulty := func(d volume.DiskReport) bool { return d.AllB == 0 || d.Trouble() != "" && !d.Full }
+	isInDoubt := func(n cluster.ViewNode) bool {
+		return !n.Alive || n.Unheard() || slices.ContainsFunc(n.Disks, isUnsizedOrFaulty)
+	}
+	isGone := func(n cluster.ViewNode) bool { return !n.Alive && isDrained(v, n.ID) }
+	nodes := slices.DeleteFunc(slices.Clone(v.Nodes), isGone)
+	taken := -v.Space.Freeable // what compactions can free does not count
+	for _, dir := range v.Summary.Dirs {
+		taken += dir.Disk
+	}
+	if slices.ContainsFunc(nodes, isInDoubt) || len(nodes) < v.Space.Copies {
 		return nil
 	}
-	takenBytes := -v.Space.Freeable // what compactions can free does not count
-	for _, dir := range v.Summary.Dirs {
-		takenBytes += dir.Disk
-	}
-	leftBytes := v.Space.OnDisks(v.Space.Usable) // with all copies or shards, like takenBytes
-	// With nine tenths taken, the tenth that is left is a ninth of what is taken.
-	if hasATenthLeft := leftBytes >= takenBytes/9; hasATenthLeft {
+	if v.Space.OnDisks(v.Space.Usable) >= taken/9 { // with nine tenths taken, the last tenth is a ninth of that
 		return nil
 	}
 	p := warnProblem(nearlyFull, "the store is nearly full: uploads will be refused after about %s more",
 		cluster.Bytes(v.Space.Usable))
 	return []cluster.ViewProblem{withFirstStep(p, deleteAdvice+"; or add a disk")}
-}
-
-// isSpaceKnown reports whether v.Space shows the whole store. It does not while a node that is still needed is down or
-// unheard, a disk is faulty or of unknown size, or there are too few nodes for the copies.
-func isSpaceKnown(v *cluster.View) bool {
-	isUnsizedOrFaulty := func(d volume.DiskReport) bool {
-		isFaulty := d.Trouble() != "" && !d.Full
-		return d.AllB == 0 || isFaulty
-	}
-	nodes := 0
-	for _, n := range v.Nodes {
-		if isGoneForGood := !n.Alive && isDrained(v, n.ID); isGoneForGood {
-			continue
-		}
-		if !n.Alive || n.Unheard() || slices.ContainsFunc(n.Disks, isUnsizedOrFaulty) {
-			return false
-		}
-		nodes++
-	}
-	return nodes >= v.Space.Copies
 }
 
 // fullSoonProblems warns about a month before the store is full. If a surge, the much faster growth of the last week,

@@ -58,42 +58,27 @@ type copyFailures struct {
 func (s *stallMonitor) noteFailedCopies(view placement.View) {
 	for i := range view.Volumes {
 		vol := &view.Volumes[i]
-		earlier := s.failed[vol.Entry.Volume]
-		failed, newFailure := failedJoiningCopies(vol, earlier.copies)
-		if newFailure == "" { // none has failed, or all were counted in an earlier round
-			continue
+		was := s.failed[vol.Entry.Volume]
+		current := copyFailures{count: was.count + 1}
+		for _, h := range vol.Entry.Joining {
+			if bad := vol.WhyBad(h); bad != "" {
+				current.copies = append(current.copies, h.Copy)
+				if !slices.Contains(was.copies, h.Copy) {
+					current.why = fmt.Sprintf("the last, on node %s, is %s", h.Node, bad)
+				}
+			}
 		}
-		if s.failed == nil {
-			s.failed = map[volume.ID]copyFailures{}
-		}
-		s.failed[vol.Entry.Volume] = copyFailures{copies: failed, why: newFailure, count: earlier.count + 1}
-	}
-}
-
-// failedJoiningCopies returns the joining copies of vol that have failed. whyNew describes the last of them that is not
-// among the known ones; "" if all are known.
-func failedJoiningCopies(vol *placement.Volume, known []volume.CopyID) (failed []volume.CopyID, whyNew string) {
-	for _, h := range vol.Entry.Joining {
-		bad := vol.WhyBad(h)
-		if bad == "" {
-			continue
-		}
-		failed = append(failed, h.Copy)
-		if !slices.Contains(known, h.Copy) {
-			whyNew = fmt.Sprintf("the last, on node %s, is %s", h.Node, bad)
+		if current.why != "" { // a copy has failed that was not counted yet
+			if s.failed == nil {
+				s.failed = map[volume.ID]copyFailures{}
+			}
+			s.failed[vol.Entry.Volume] = current
 		}
 	}
-	return failed, whyNew
 }
 
 // update notes since when each copy task, and each drain that only has old copies left to drop, has made no progress.
 func (s *stallMonitor) update(tasks []placement.CopyTask, drains []cluster.ViewDrain, now time.Time) {
-	s.trackTasks(tasks, now)
-	s.trackDrops(drains, now)
-}
-
-// trackTasks replaces the tracked tasks, and keeps the progress and the failures of those that go on.
-func (s *stallMonitor) trackTasks(tasks []placement.CopyTask, now time.Time) {
 	lastProgress := map[volume.ID]progressReading{}
 	for _, task := range s.tasks {
 		lastProgress[task.Volume] = task.progress
@@ -105,16 +90,11 @@ func (s *stallMonitor) trackTasks(tasks []placement.CopyTask, now time.Time) {
 		if task.MayStall || task.Blocked != "" { // it has a reason to stand still, so this time does not count
 			progress.since = now
 		}
-		if failures, ok := s.failed[task.Volume]; ok {
+		if failures, ok := s.failed[task.Volume]; ok { // failures are kept only while the task lasts
 			keptFailures[task.Volume] = failures
 		}
 		s.tasks = append(s.tasks, trackedTask{CopyTask: task, progress: progress})
 	}
-	s.failed = keptFailures
-}
-
-// trackDrops notes since when each drain that has moved all its copies has had the same number of old ones to drop.
-func (s *stallMonitor) trackDrops(drains []cluster.ViewDrain, now time.Time) {
 	dropping := map[catalog.Drain]progressReading{}
 	for _, d := range drains {
 		if d.Work.Copies == 0 && d.Dropping > 0 {
@@ -122,7 +102,7 @@ func (s *stallMonitor) trackDrops(drains []cluster.ViewDrain, now time.Time) {
 			dropping[key] = s.dropping[key].updated(int64(d.Dropping), now)
 		}
 	}
-	s.dropping = dropping
+	s.failed, s.dropping = keptFailures, dropping
 }
 
 // whyStalled says why a task counts as stalled: more than two of its new copies have failed, or it has not
@@ -146,19 +126,23 @@ func (s *stallMonitor) whyStalled(task trackedTask, now time.Time) string {
 func (s *stallMonitor) problems(
 	drains []cluster.ViewDrain, adv *adviser, nodesStable bool, now time.Time,
 ) (out []cluster.ViewProblem) {
-	stuckProblem := errorProblem // makes the problem of work without a destination
+	stuckProblem := errorProblem
 	if !nodesStable {
 		stuckProblem = warnProblem
 	}
-	if n, why := s.countReasons(whyRepairIsBlocked); n > 0 {
+	whyRepairBlocked := func(w trackedTask) string {
+		if w.Drained != "" { // reported with its drain below
+			return ""
+		}
+		return w.Blocked
+	}
+	if n, why := s.countReasons(whyRepairBlocked); n > 0 {
 		volumes, lack := volume.Count(n, "volume"), volume.Agree(n, "it lacks", "they lack")
 		p := stuckProblem(repairStuck, "repair: %s cannot get the copies %s; %s", volumes, lack, why)
 		out = append(out, withFirstStep(p, addSpaceAdvice))
 	}
-	whyStalled := func(task trackedTask) string { return s.whyStalled(task, now) }
-	if n, why := s.countReasons(whyStalled); n > 0 {
-		p := errorProblem(copyingStalled, "repairs and drains make no progress with %s; %s",
-			volume.Count(n, "volume"), why)
+	if n, why := s.countReasons(func(w trackedTask) string { return s.whyStalled(w, now) }); n > 0 {
+		p := errorProblem(copyingStalled, "repairs and drains make no progress with %s; %s", volume.Count(n, "volume"), why)
 		out = append(out, withFirstStep(p,
 			"remove the cause, which the logs of that server and of the volume's primary show"))
 	}
@@ -169,7 +153,7 @@ func (s *stallMonitor) problems(
 				key, volume.Count(d.Stuck, "volume"), d.Why)
 			out = append(out, adv.adviseOnStuckDrain(p, d))
 		}
-		if drops, isDropping := s.dropping[key]; isDropping && now.Sub(drops.since) >= dropStallAfter {
+		if r, ok := s.dropping[key]; ok && now.Sub(r.since) >= dropStallAfter {
 			p := errorProblem(dropsStalled, "drain of %s: all copies have moved, but %s %s not deleted",
 				key, volume.Count(d.Dropping, "old one"), volume.Agree(d.Dropping, "is", "are"))
 			out = append(out, withFirstStep(p,
@@ -178,15 +162,6 @@ func (s *stallMonitor) problems(
 		}
 	}
 	return out
-}
-
-// whyRepairIsBlocked says why no node can take the copy of a repair. It returns "" for the tasks of a drain, which are
-// reported with that drain.
-func whyRepairIsBlocked(task trackedTask) string {
-	if task.Drained != "" {
-		return ""
-	}
-	return task.Blocked
 }
 
 // addSpaceAdvice is what a person can do when no node can take a copy.

@@ -44,7 +44,8 @@ func (t *term) proposeSteps(steps []placement.Step) {
 	}
 }
 
-// assignCopyIDs gives each new copy of a planned entry its id, also in the list of who keeps which shards.
+// assignCopyIDs gives a new id to each joining copy of next that was planned without one. If the volume has shards,
+// the id also goes into the first part of next.Coding that has no copy yet.
 func assignCopyIDs(next *volume.Entry) {
 	for i := range next.Joining {
 		if placement.NeedsCopyID(next.Joining[i]) {

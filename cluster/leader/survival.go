@@ -19,7 +19,7 @@ func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 	}
 	uploadsGetOneCopy := usual.Copies() == 1
 	if v.Disks != nil {
-		dependsOnOneDisk := uploadsGetOneCopy || counted.singleHost.total() > 0
+		dependsOnOneDisk := uploadsGetOneCopy || counted.singleHost.single+counted.singleHost.together > 0
 		bearableLosses := min(usual.Copies()-1, counted.bearable) // of future volumes, and of those that exist
 		return survivalOfDisks(v, dependsOnOneDisk, bearableLosses)
 	}
@@ -36,38 +36,30 @@ func survival(v *cluster.View, usual volume.Placement, counted *census) string {
 // totals. It returns "" if there is no volume server, or v.Survives has the answer.
 func survivalOfHosts(v *cluster.View, usual volume.Placement, singleHost singleHostCount) string {
 	cannotVote := func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive }
-	workingVoters := slices.DeleteFunc(slices.Clone(v.Masters), cannotVote)
-	hasNoSecondHost := singleHost.hosts == nil
-	dependsOnOneHost := usual.Copies() == 1 || hasNoSecondHost || singleHost.total() > 0
-	switch incompleteVolumes := v.Summary.NotWhole; {
+	voters := slices.DeleteFunc(slices.Clone(v.Masters), cannotVote)
+	onHost, mostOnOne := map[string]int{}, 0
+	for _, m := range voters {
+		onHost[hostOf(m.Address)]++
+		mostOnOne = max(mostOnOne, onHost[hostOf(m.Address)])
+	}
+	switch lacking := v.Summary.NotWhole; {
 	case len(v.Nodes) == 0 || v.Survives != "":
 		return ""
 	case v.IsOneHost():
 		return "no lost host: all nodes are on one"
-	case dependsOnOneHost:
+	case usual.Copies() == 1 || singleHost.hosts == nil || singleHost.single+singleHost.together > 0:
 		return "not every lost host: some data is kept on only one"
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
-	case spareMasters(v, workingVoters) < mostOnOneHost(workingVoters):
+	case spareMasters(v, voters) < mostOnOne:
 		return "not every lost host: too few masters would be left, so uploads and S3 would stop"
 	case hostsShareAMachine(v.Nodes):
 		return "perhaps not every lost host: nodes with different addresses run on the same machine"
-	case incompleteVolumes > 0:
+	case lacking > 0:
 		return fmt.Sprintf("perhaps no further host yet: %s %s copies or shards",
-			volume.Count(incompleteVolumes, "volume"), volume.Agree(incompleteVolumes, "lacks", "lack"))
+			volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	}
 	return "the loss of any one host"
-}
-
-// mostOnOneHost returns the largest number of the masters that share a host.
-func mostOnOneHost(masters []cluster.ViewMaster) (most int) {
-	onHost := map[string]int{}
-	for _, m := range masters {
-		host := hostOf(m.Address)
-		onHost[host]++
-		most = max(most, onHost[host])
-	}
-	return most
 }
 
 // hostsShareAMachine reports whether nodes that count as different hosts have reported file systems of the same running
@@ -93,29 +85,15 @@ func hostsShareAMachine(nodes []cluster.ViewNode) bool {
 // reason why it does not. dependsOnOne says that some data is on a single disk. bearable is how many further losses all
 // volumes survive, including those that will be created.
 func survivalOfDisks(v *cluster.View, dependsOnOne bool, bearable int) string {
-	if why := whyDisksCannotBeSpared(v, dependsOnOne); why != "" {
-		return why
-	}
+	const needed = 3 // disks, and copies of the metadata, of which one can be lost
+	disks, faulty := v.Disks, v.Disks.Faulty()
 	cannotVote := func(m cluster.ViewMaster) bool { return !m.Voter || !m.Alive || isOnFaultyDisk(v, m.ID) }
 	voters := slices.DeleteFunc(slices.Clone(v.Masters), cannotVote)
-	if !v.Disks.SurvivesTwo {
-		return survivalOfOne(v, len(voters))
-	}
-	// The service needs a majority of the masters, and enough disks to take an upload. Count the disks beyond that.
-	const disksPerUpload = 2
-	serviceSpares := min(spareMasters(v, voters), countWritableDisks(v)-disksPerUpload)
-	return survivalOfTwo(v, bearable, serviceSpares)
-}
-
-// neededToLoseOne is how many disks, and how many copies of the metadata, a host needs to survive the loss of one.
-const neededToLoseOne = 3
-
-// whyDisksCannotBeSpared returns the first reason why a host may not survive the loss of a disk, among those that do
-// not depend on how many losses it is set up for; "" if none applies.
-func whyDisksCannotBeSpared(v *cluster.View, dependsOnOne bool) string {
-	disks, faulty := v.Disks, len(v.Disks.Faulty())
-	hasUnreadableData := slices.ContainsFunc(v.Problems, isUnreadable)
-	switch {
+	takingWrites := slices.DeleteFunc(disks.Members(), func(d cluster.HostDisk) bool {
+		drainsIt := func(drain cluster.ViewDrain) bool { return drain.Node == d.Node }
+		return d.IsFaulty() || slices.ContainsFunc(v.Drains, drainsIt)
+	})
+	switch lacking := v.Summary.NotWhole; {
 	case disks.Converting != "":
 		return "no dead disk yet: the conversion is not over"
 	case disks.Trial:
@@ -126,51 +104,32 @@ func whyDisksCannotBeSpared(v *cluster.View, dependsOnOne bool) string {
 		return "not every dead disk: some data is kept on only one"
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
-	case hasUnreadableData && hasTooManyFaulty(disks):
+	case len(faulty) > disks.Losses() && slices.ContainsFunc(v.Problems, isUnreadable):
 		return "no further disk: too many are out of use already, and some data cannot be read"
-	case hasUnreadableData && faulty == 0:
+	case len(faulty) == 0 && slices.ContainsFunc(v.Problems, isUnreadable):
 		return "no further disk: some data cannot be read already"
-	case len(disks.Members())-faulty < neededToLoseOne:
+	case len(disks.Members())-len(faulty) < needed:
 		return "no further disk: those that are left can spare none"
-	case countWritableDisks(v) < neededToLoseOne:
+	case len(takingWrites) < needed:
 		return "not every dead disk: a disk is drained, so the loss of another would stop all uploads"
-	}
-	return ""
-}
-
-// countWritableDisks counts the disks of the store that are neither faulty nor drained.
-func countWritableDisks(v *cluster.View) (n int) {
-	for _, d := range v.Disks.Members() {
-		hasDrain := slices.ContainsFunc(v.Drains, func(drain cluster.ViewDrain) bool { return drain.Node == d.Node })
-		if !d.IsFaulty() && !hasDrain {
-			n++
-		}
-	}
-	return n
-}
-
-// survivalOfOne says that a host which is set up to lose one disk survives that, or else the first reason why it does
-// not. voters is the number of its masters that work and have a vote.
-func survivalOfOne(v *cluster.View, voters int) string {
-	hasFaultyDisk := len(v.Disks.Faulty()) > 0
-	isMetadataBehind := v.S3 != nil && !v.S3.IsWhole()
-	isFull := func(m cluster.NamesMember) bool { return m.Full }
-	switch lacking := v.Summary.NotWhole; {
+	case disks.SurvivesTwo:
+		spareVoters, spareForUploads := spareMasters(v, voters), len(takingWrites)-2 // an upload needs two disks
+		return survivalOfTwo(disks, lacking > 0, bearable, min(spareVoters, spareForUploads))
 	case lacking > 0:
 		return fmt.Sprintf("no further disk yet: %s %s copies or shards",
 			volume.Count(lacking, "volume"), volume.Agree(lacking, "lacks", "lack"))
 	case slices.ContainsFunc(v.Summary.Dirs, func(d cluster.ViewDir) bool { return isOnFaultyDisk(v, d.Node) }):
 		return "no further disk yet: the copies on the faulty one are not rebuilt"
-	case voters < neededToLoseOne && hasFaultyDisk:
+	case len(voters) < needed && len(faulty) > 0:
 		return "not every further disk: all data has its copies, but the metadata has fewer than three, " +
 			"and the loss of one more would stop the store"
-	case voters < neededToLoseOne || isMetadataBehind:
+	case len(voters) < needed || v.S3 != nil && !v.S3.IsWhole():
 		return "not every dead disk yet: a copy of the metadata is not up to date"
-	case v.S3 != nil && slices.ContainsFunc(v.S3.Members, isFull):
+	case v.S3 != nil && slices.ContainsFunc(v.S3.Members, func(m cluster.NamesMember) bool { return m.Full }):
 		return "not every dead disk: one with the metadata is full, so the loss of another would stop all uploads"
-	case whyLossMayCostData(v.Disks) != "":
-		return whyLossMayCostData(v.Disks)
-	case hasFaultyDisk:
+	case whyLossMayCostData(disks) != "":
+		return whyLossMayCostData(disks)
+	case len(faulty) > 0:
 		return "any one further disk, not this host"
 	}
 	return "any one disk, not this host"
@@ -191,22 +150,22 @@ func whyLossMayCostData(disks *cluster.HostDisks) string {
 // survivalOfTwo is for a host that is set up to lose two disks. It says how many it can lose now, and the reason if
 // they are fewer. dataSpares is how many disks can be lost without losing data. serviceSpares is how many can be lost
 // without stopping uploads or the metadata.
-func survivalOfTwo(v *cluster.View, dataSpares, serviceSpares int) string {
-	hasFaultyDisk, lacksCopies := len(v.Disks.Faulty()) > 0, v.Summary.NotWhole > 0
-	survivesTwo := dataSpares >= 2 && serviceSpares >= 2
+func survivalOfTwo(disks *cluster.HostDisks, lacksCopies bool, dataSpares, serviceSpares int) string {
+	faulty, further := len(disks.Faulty()), ""
+	if faulty > 0 {
+		further = "further "
+	}
 	switch {
 	case dataSpares == 0:
 		return "no further disk yet: some volumes have no copy or shard to spare"
 	case serviceSpares <= 0:
 		return "not every further disk: all data has a copy to spare, but the metadata has none, " +
 			"and the loss of one more would stop the store"
-	case whyLossMayCostData(v.Disks) != "":
-		return whyLossMayCostData(v.Disks)
-	case survivesTwo && hasFaultyDisk:
-		return "any two further disks, not this host"
-	case survivesTwo:
-		return "any two disks, not this host"
-	case hasFaultyDisk:
+	case whyLossMayCostData(disks) != "":
+		return whyLossMayCostData(disks)
+	case dataSpares >= 2 && serviceSpares >= 2:
+		return "any two " + further + "disks, not this host"
+	case faulty > 0:
 		return "any one further disk, not this host"
 	case dataSpares == 1 && lacksCopies:
 		return "any one disk, not yet two: some volumes lack a copy or shards"
@@ -225,23 +184,11 @@ func spareMasters(v *cluster.View, working []cluster.ViewMaster) int {
 	if v.S3 == nil || len(v.S3.Members) == 0 {
 		return spare
 	}
-	return min(spare, spareMetadataVoters(v))
-}
-
-// spareMetadataVoters returns how many more sound voters the metadata of S3 has than its majority needs.
-func spareMetadataVoters(v *cluster.View) int {
-	voters, sound := 0, 0
-	for _, m := range v.S3.Members {
-		if !m.Voter {
-			continue
-		}
-		voters++
-		hasDiskTrouble := m.Full || m.Damage != "" || isOnFaultyDisk(v, m.ID)
-		if m.Alive && m.Current && !hasDiskTrouble {
-			sound++
-		}
-	}
-	return sound - majorityOf(voters)
+	s3Voters := countWhere(v.S3.Members, func(m cluster.NamesMember) bool { return m.Voter })
+	sound := countWhere(v.S3.Members, func(m cluster.NamesMember) bool {
+		return m.Voter && m.Alive && m.Current && !m.Full && m.Damage == "" && !isOnFaultyDisk(v, m.ID)
+	})
+	return min(spare, sound-majorityOf(s3Voters))
 }
 
 func majorityOf(votes int) int { return votes/2 + 1 }

@@ -93,9 +93,10 @@ func serversOfLostClusters(cat *catalog.Catalog, members []cluster.Node) (server
 	return servers
 }
 
-// takeoverProblems reports the masters of earlier clusters, and the volumes and nodes that wait for weedd takeover. No
-// takeover is advised while a master may have survived. view has the reports of the nodes, members is what gossip knows
-// of them, and shown is the status that is being made.
+// takeoverProblems reports volumes and nodes that wait for weedd takeover. It is an error if this cluster is new
+// or began with a takeover, because the volumes are then probably its own data. In a cluster with volumes of its
+// own it is a warning: they came with somebody's disk, unless they have this store's objects. No takeover is advised
+// while a master may have survived.
 func takeoverProblems(
 	cat *catalog.Catalog, view placement.View, members []cluster.Node, shown *cluster.View,
 ) []cluster.ViewProblem {
@@ -104,37 +105,32 @@ func takeoverProblems(
 	if len(leftBehind.nodes) == 0 || hasSurvivor {
 		return ofMasters
 	}
-	p := remainsProblem(leftBehind, cat, view)
-	return append(ofMasters, adviseOnTakeover(p, cat, view, members, leftBehind, shown))
-}
-
-// remainsProblem describes what lost clusters have left behind on at least one node. It is an error if the volumes are
-// probably this cluster's own data: the cluster is new, or began with a takeover, or they have this store's objects.
-// Otherwise it is a warning, since they may have come with somebody's disk.
-func remainsProblem(leftBehind remains, cat *catalog.Catalog, view placement.View) cluster.ViewProblem {
 	where := "node " + string(leftBehind.nodes[0])
 	if n := len(leftBehind.nodes) - 1; n > 0 {
 		where += fmt.Sprintf(" and %d more", n)
 	}
 	isOfThisStore := func(s placement.Stray) bool { return cat.Metadata().HasCollection(s.Report.Spec.Collection) }
+	var p cluster.ViewProblem
 	switch {
 	case leftBehind.volumes == 0:
-		return warnProblem(unknownCopy, "volume servers belong to cluster %s, which has no masters: %s",
+		p = warnProblem(unknownCopy, "volume servers belong to cluster %s, which has no masters: %s",
 			strings.Join(leftBehind.clusters, " and "), where)
 	case cat.Unused():
-		return errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; "+
+		p = errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; "+
 			"this cluster is new, and gives out no file ids until it has taken them over", where, leftBehind.volumes)
 	case cat.Inherited().BeganWithTakeover():
-		return errorProblem(unknownCopy,
+		p = errorProblem(unknownCopy,
 			"the disks of %s hold volumes of an earlier cluster that are not taken over yet, %d in all",
 			where, leftBehind.volumes)
 	case slices.ContainsFunc(placement.UnknownCopies(view), isOfThisStore):
-		p := errorProblem(unknownCopy, "the disks of %s hold volumes of this store that the masters have forgotten, "+
+		p = errorProblem(unknownCopy, "the disks of %s hold volumes of this store that the masters have forgotten, "+
 			"%d in all, so the latest objects may be missing", where, leftBehind.volumes)
-		return withHeadline(p, "metadata may be lost")
+		p = withHeadline(p, "metadata may be lost")
+	default:
+		p = warnProblem(unknownCopy, "the disks of %s hold volumes that the masters do not know, %d in all: "+
+			"they come from another cluster, or the masters have lost their record of them", where, leftBehind.volumes)
 	}
-	return warnProblem(unknownCopy, "the disks of %s hold volumes that the masters do not know, %d in all: "+
-		"they come from another cluster, or the masters have lost their record of them", where, leftBehind.volumes)
+	return append(ofMasters, adviseOnTakeover(p, cat, view, members, leftBehind, shown))
 }
 
 // adviseOnTakeover adds advice to p, the problem that reports what a lost cluster has left behind. The advice is the
@@ -144,29 +140,21 @@ func adviseOnTakeover(
 	p cluster.ViewProblem, cat *catalog.Catalog, view placement.View, members []cluster.Node, leftBehind remains,
 	shown *cluster.View,
 ) cluster.ViewProblem {
-	if err := checkNumberClash(cat, view, members, leftBehind); err != nil {
-		return withFirstStep(p, "%v", err)
-	}
-	// This is the plan if the operator gave up every missing host.
+	plan := placement.PlanTakeover(view, placement.Lost{})
+	// the plan if the operator gave up every missing host
 	ifAllLost := placement.PlanTakeover(view, placement.Lost{Hosts: math.MaxInt})
-	canTakeVolumes := len(ifAllLost.Volumes) > 0 || len(ifAllLost.Waits) > 0
-	if canTakeVolumes || len(leftBehind.clusters) > 0 {
-		return withTakeoverCommand(p, placement.PlanTakeover(view, placement.Lost{}), shown)
-	}
-	// The command would change nothing. No node belongs to a lost cluster, so each is listed for an unknown copy, and
-	// the plan's Left says why that cannot be taken over.
-	p.What += "; " + describeLeftCopy(view, leftBehind.nodes[0], ifAllLost.Left)
-	return withFirstStep(p, "bring back the missing disks, if there are any; "+
-		"or move the volume's files out of that directory, and restart weedd there")
-}
-
-// withTakeoverCommand adds weedd takeover to p, with a first step if its plan has to wait or leaves files behind.
-func withTakeoverCommand(p cluster.ViewProblem, plan placement.Takeover, shown *cluster.View) cluster.ViewProblem {
-	waitsForOwnDisks := len(plan.Waits) > 0 && shown.IsOnlyDisks()
-	switch {
-	case waitsForOwnDisks && shown.AwaitsReports():
+	switch err := checkNumberClash(cat, view, members, leftBehind); {
+	case err != nil:
+		return withFirstStep(p, "%v", err)
+	case len(leftBehind.clusters)+len(ifAllLost.Volumes)+len(ifAllLost.Waits) == 0: // the command would change nothing
+		// No cluster is to be joined, and no volume taken or awaited. So each of leftBehind.nodes has an unknown copy,
+		// and Left has a line for each such volume.
+		p.What += "; " + describeLeftCopy(view, leftBehind.nodes[0], ifAllLost.Left)
+		return withFirstStep(p, "bring back the missing disks, if there are any; "+
+			"or move the volume's files out of that directory, and restart weedd there")
+	case len(plan.Waits) > 0 && shown.IsOnlyDisks() && shown.AwaitsReports():
 		p = withFirstStep(p, "wait until all disks have reported their volumes, and see the status again")
-	case waitsForOwnDisks:
+	case len(plan.Waits) > 0 && shown.IsOnlyDisks():
 		p = withFirstStep(p, "bring back the missing disks, and see the status again; "+
 			"go on only if they are permanently lost (%s); "+
 			"in the command, the path of a new disk stands for the one that it has replaced", plan.Waits[0])
@@ -183,12 +171,10 @@ func withTakeoverCommand(p cluster.ViewProblem, plan placement.Takeover, shown *
 // reasons must have a line "volume N: reason" for it.
 func describeLeftCopy(view placement.View, node volume.NodeID, reasons []string) string {
 	unknown := placement.UnknownCopies(view)
-	isOnNode := func(s placement.Stray) bool { return s.Node == node }
-	first := unknown[slices.IndexFunc(unknown, isOnNode)]
-	prefix := fmt.Sprintf("volume %d:", first.Report.Volume)
-	isAboutIt := func(reason string) bool { return strings.HasPrefix(reason, prefix) }
+	s := unknown[slices.IndexFunc(unknown, func(s placement.Stray) bool { return s.Node == node })]
+	isAboutIt := func(why string) bool { return strings.HasPrefix(why, fmt.Sprintf("volume %d:", s.Report.Volume)) }
 	why := reasons[slices.IndexFunc(reasons, isAboutIt)]
-	return fmt.Sprintf("%s on node %s cannot be taken over (%s)", first.Path(), first.Node, why)
+	return fmt.Sprintf("%s on node %s cannot be taken over (%s)", s.Path(), s.Node, why)
 }
 
 // lostDisks returns the argument of --without on a host with disks: those that are faulty, or have replaced another.
@@ -222,12 +208,10 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 	}
 	for _, s := range view.Strays { // the copies that no entry of the catalog names
 		numberIsUsed := !s.Report.IsForeign() && !neverInCatalog[s.Report.Volume] // foreign copies are SeaweedFS's
-		if !inLostCluster[s.Node] || !numberIsUsed {
-			continue
-		}
 		// If this cluster began with a takeover, the node may merely come late, with another copy of a volume that was
 		// taken over. That is no clash, unless the volume has been deleted since.
-		if isLateCopy := cat.Inherited().BeganWithTakeover() && !s.Deleted; !isLateCopy {
+		isLateCopy := cat.Inherited().BeganWithTakeover() && !s.Deleted
+		if inLostCluster[s.Node] && numberIsUsed && !isLateCopy {
 			return fmt.Errorf("stop node %s, or give its disks to masters with empty data directories: "+
 				"it belongs to another cluster, and both have used the volume number %d", s.Node, s.Report.Volume)
 		}
@@ -238,25 +222,17 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 // nodeOfLaterCluster finds a running node that holds copies by the catalog, but now belongs to another cluster. That
 // shows that these masters were restored from a snapshot which is older than a takeover of their volumes.
 func nodeOfLaterCluster(cat *catalog.Catalog, members []cluster.Node) (_ cluster.Node, found bool) {
-	if hasTakenOver := cat.Inherited().FirstKey != 0; hasTakenOver {
-		// Such a node proves nothing here: it may itself be back from a snapshot, with the earlier cluster's id.
+	if cat.Inherited().FirstKey != 0 {
+		// This cluster has made a takeover, so the node may itself be back from a snapshot, with the earlier id.
 		return cluster.Node{}, false
 	}
 	for _, n := range members {
-		hasJoinedAnother := n.Alive && isOfOtherCluster(cat, n)
-		if hasJoinedAnother && isHolder(cat, n.ID) {
+		namesIt := func(e *volume.Entry) bool { _, _, ok := e.Holder(n.ID); return ok }
+		if n.Alive && isOfOtherCluster(cat, n) && slices.ContainsFunc(cat.Volumes(), namesIt) {
 			return n, true
 		}
 	}
 	return cluster.Node{}, false
-}
-
-// isHolder reports whether some entry of the catalog names a copy on the node.
-func isHolder(cat *catalog.Catalog, node volume.NodeID) bool {
-	return slices.ContainsFunc(cat.Volumes(), func(e *volume.Entry) bool {
-		_, _, ok := e.Holder(node)
-		return ok
-	})
 }
 
 // isOfOtherCluster reports whether n belongs to a cluster that is neither this one nor one that it has taken over.
@@ -282,11 +258,13 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	if err := checkNumberClash(cat, view, members, leftBehind); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
 	}
-
 	disks := t.opt.Disks()
 	lostNames := withNodesOfFaultyDisks(op.Without, disks)
 	names := cluster.View{Nodes: t.topo.Nodes(time.Now()), Disks: disks}.Names()
-	out.Servers = leftBehind.serverNames(names)
+	for _, id := range leftBehind.nodes {
+		out.Servers = append(out.Servers, names.Of(id))
+	}
+	slices.Sort(out.Servers)
 	plan := placement.PlanTakeover(view, resolveLostHosts(lostNames, view.Nodes))
 	cmd := catalog.Command{TakeOver: &catalog.TakeOver{
 		Clusters: leftBehind.clusters,
@@ -300,8 +278,7 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	plan.Waits = append(plan.Waits, leftBehind.whyNodesCannotJoin(members, cat.ClusterID(), cmd.Version())...)
 	out.Clusters = leftBehind.clusters
 	out.Waits, out.Left = firstLinesByName(plan.Waits, names), firstLinesByName(plan.Left, names)
-
-	if mustWait := len(out.Waits) > 0; mustWait || op.DryRun || out.Nothing() {
+	if op.DryRun || out.Nothing() || len(out.Waits) > 0 {
 		return cluster.Outcome{TakeOver: out}, nil
 	}
 	if err := decide(ctx, t.opt.Log, cmd); err != nil {
@@ -312,15 +289,6 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 		op.Without)
 	out.Done = true
 	return cluster.Outcome{TakeOver: out}, nil
-}
-
-// serverNames returns the sorted names of the nodes on which something was left behind.
-func (e remains) serverNames(names cluster.Names) (servers []string) {
-	for _, id := range e.nodes {
-		servers = append(servers, names.Of(id))
-	}
-	slices.Sort(servers)
-	return servers
 }
 
 // withNodesOfFaultyDisks translates the names that an operator has declared lost: the path of a faulty disk becomes the
@@ -359,8 +327,7 @@ func (e remains) whyNodesCannotJoin(members []cluster.Node, own string, version 
 			why = append(why, fmt.Sprintf("node %s runs an older version of weedd; upgrade it", n.ID))
 		}
 		// Gossip may not know yet that the other cluster's master is dead. Until then the node would stay there.
-		hasOtherClusterID := n.ClusterID != "" && n.ClusterID != own
-		if hasOtherClusterID && cluster.HasLeader(members, n.ClusterID) {
+		if n.ClusterID != "" && n.ClusterID != own && cluster.HasLeader(members, n.ClusterID) {
 			why = append(why, fmt.Sprintf("node %s belongs to cluster %s, which still seems to have a master",
 				n.ID, n.ClusterID))
 		}

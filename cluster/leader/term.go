@@ -169,43 +169,36 @@ func (t *term) runRounds() {
 	}
 }
 
-// awaitRound waits until the next round should begin, or the term ends. If a signal calls for a round before the time
-// due, it waits only a short delay more, so that changes which come together are decided together.
+// awaitRound waits until the next round should begin, or the term ends. That is at the time due, or a short
+// delay after one of the signals, so that changes which come together are decided together. A minor change of
+// a volume, such as its growth, only brings the round forward to roundInterval after the last one.
 func (t *term) awaitRound(due time.Time, catalogChanged, gossipChanged, observed <-chan struct{}) {
-	if gotSignal := t.awaitSignal(due, catalogChanged, gossipChanged, observed); gotSignal {
-		t.cadence.changedAt = time.Now()
-		pace.Sleep(t.ctx, t.cadence.roundDelay())
-	}
-}
-
-// awaitSignal waits for one of the three channels, or for a request for volumes, and then returns true. It returns
-// false if the term ends or the time due comes first. A minor change of a volume, such as its growth, is no signal, but
-// resets that time to roundInterval after the last round began. The time is always at least one roundDelay away when it
-// is set.
-func (t *term) awaitSignal(due time.Time, catalogChanged, gossipChanged, observed <-chan struct{}) bool {
 	timer := time.NewTimer(max(time.Until(due), t.cadence.roundDelay()))
 	defer timer.Stop()
 	volumeChanged := t.agenda.Changed()
 	for {
 		select {
-		case <-catalogChanged:
-			return true
-		case <-gossipChanged:
-			return true
-		case <-observed:
-			return true
-		case <-t.growQueue.Added():
-			return true
 		case <-t.ctx.Done():
-			return false
+			return
 		case <-timer.C:
-			return false
+			return
 		case <-volumeChanged:
 			volumeChanged = nil // only the first change counts, or a stream of them could put the round off for ever
 			t.cadence.changedAt = time.Now()
-			regularRoundAt := t.cadence.roundAt.Add(roundInterval)
-			timer.Reset(max(time.Until(regularRoundAt), t.cadence.roundDelay()))
+			timer.Reset(max(time.Until(t.cadence.roundAt.Add(roundInterval)), t.cadence.roundDelay()))
+			continue
+		case <-catalogChanged:
+		case <-gossipChanged:
+		case <-observed:
+		case <-t.growQueue.Added():
 		}
+		t.cadence.changedAt = time.Now()
+		timer.Reset(t.cadence.roundDelay())
+		select {
+		case <-t.ctx.Done():
+		case <-timer.C:
+		}
+		return
 	}
 }
 
@@ -257,7 +250,7 @@ func (t *term) runRound(cat *catalog.Catalog) {
 	t.progress.update(view, t.currentSettings(), cat.Drains(), now)
 	t.leftOvers.update(view, t.opt.Placement)
 	mayGrowMore := t.growAhead(cat, view, now)
-	if isSteady := !mayGrowMore && t.agenda.SteadyUntil().After(now); !isSteady {
+	if mayGrowMore || !t.agenda.SteadyUntil().After(now) {
 		t.cadence.changedAt = now // keeps the rounds frequent, as after a change
 	}
 }
@@ -283,18 +276,12 @@ func (t *term) runSurvey(view placement.View, mayMove bool, now time.Time) {
 		t.startMoves(view, now)
 	}
 	t.trackMoves(view, now)
-	isBalancing := hasActiveMoves(t.moves.status()) || t.moves.isManual() || t.primaries.isBusy(now)
-	if isBalancing || t.compactions.isBusy() || t.conversions.isBusy() {
+	balance := t.moves.status()
+	paused := balance.Rests != ""
+	moving := balance.Work.Copies > 0 && (!paused || balance.Moves[0].UnderWay) // running moves are listed first
+	if moving || t.moves.isManual() || t.primaries.isBusy(now) || t.compactions.isBusy() || t.conversions.isBusy() {
 		t.cadence.requestSurvey()
 	}
-}
-
-// hasActiveMoves reports whether a move is under way, or is planned and need not wait.
-func hasActiveMoves(balance cluster.ViewBalance) bool {
-	if balance.Work.Copies == 0 {
-		return false
-	}
-	return balance.Rests == "" || balance.Moves[0].UnderWay // running moves are listed first
 }
 
 // requestSurvey has all volumes examined soon, for an operator who waits.

@@ -24,9 +24,8 @@ var errLagging = fmt.Errorf("%w: the node that could take a second copy is catch
 // lack a place for a cause that may soon pass, and only while that shortage is younger than placePatience.
 func (t *term) refuseTwoCopies(wanted place, err error) error {
 	isTemporary := volume.IsAny(err, errLagging, errGrowBackoff, errFreeingSlots, volume.ErrRoomComing)
-	lacksPlace := isTemporary || volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable)
-	if !lacksPlace {
-		return err
+	if !isTemporary && !volume.IsAny(err, placement.ErrAway, volume.ErrNoSpace, volume.ErrUnsatisfiable) {
+		return err // the cause is not a lack of nodes or of space
 	}
 	awaitsReports := time.Since(t.began) < startupGrace && !t.topo.AllReported()
 	maySoonPass := isTemporary || awaitsReports

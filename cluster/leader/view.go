@@ -70,176 +70,107 @@ func (t *term) findings() cluster.View {
 	return v
 }
 
-// render makes the view that weedd status shows for the query q, from the catalog and the reports as they are now. It
-// also returns the volumes in which damaged records were repaired.
+// render makes the view that weedd status shows for the query q, from the catalog and the reports as they are now.
+// It fills in the servers, then the volumes, then the work under way, and last the problems, sorted by rank and with
+// node names in place of ids. It also returns the volumes in which damaged records were repaired.
 func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.ViewVolume) {
-	r := rendering{t: t, now: time.Now(), view: &v}
-	r.cat, _ = t.opt.Log.Catalog()
-	r.members, _ = t.opt.Gossip.Watch()
-
-	r.fillServers()
-	r.fillVolumes(q)
-	r.fillSpace()
-	adv := r.newAdviser()
-	r.fillProblems(adv)
-	r.reviseAdvice(adv)
-
-	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
-	replaceNodeIDs(&v, r.names.Replacer())
-	v.NameData(t.opt.DataToName)
-	v.UnknownSeconds = t.unknown.seconds(v, r.now)
-	for _, i := range r.counted.repaired {
-		repaired = append(repaired, adv.alive.show(&r.observed.Volumes[i]))
-	}
-	return v, repaired
-}
-
-// rendering is a view that is being made, with what the steps of render pass on to the later ones.
-type rendering struct {
-	t       *term
-	now     time.Time
-	view    *cluster.View
-	cat     *catalog.Catalog
-	members []cluster.Node
-
-	// From fillServers.
-	wrongKey wrongKeyHosts
-
-	// From fillVolumes.
-	foreign  []placement.NotAdopted
-	observed placement.View
-	troubled placement.View // observed, usually without the healthy volumes
-	counted  *census
-
-	// From fillSpace.
-	usual       volume.Placement // of uploads that name no replication
-	mainSpec    volume.Spec
-	worstLosses []shortfall
-
-	// From fillProblems.
-	names cluster.Names
-}
-
-// fillServers begins the view with the masters, the volume servers and S3.
-func (r *rendering) fillServers() {
-	r.wrongKey = r.t.findWrongKeyHosts(r.members)
-	*r.view = r.t.viewServers(r.cat, r.now)
-	r.view.Floating = cluster.FloatingAddresses(r.members)
-	r.wrongKey.clearPlannedStops(r.view)
-}
-
-// fillVolumes adds the totals of all volumes, and the page of them that q asks for. It keeps for the later steps what
-// the nodes report (r.observed), the same usually without the healthy volumes (r.troubled), and the counts.
-func (r *rendering) fillVolumes(q cluster.ViewQuery) {
-	v := r.view
-	r.foreign = r.t.adopter.foreignVolumes(r.cat)
-	v.Foreign = viewForeign(r.foreign)
+	now := time.Now()
+	cat, _ := t.opt.Log.Catalog()
+	members, _ := t.opt.Gossip.Watch()
+	wrongKey := t.findWrongKeyHosts(members)
+	v = t.viewServers(cat, now)
+	v.Floating = cluster.FloatingAddresses(members)
+	wrongKey.clearPlannedStops(&v)
+	foreign := t.adopter.foreignVolumes(cat)
+	v.Foreign = viewForeign(foreign)
 	v.Judge() // sets the state of each foreign copy
+	observed, counted := t.observe(cat, &v, q, now)
+	v.Volumes, v.Foreign, v.Summary = counted.page.Volumes, counted.page.Foreign, counted.page.Summary
 
-	r.observed, r.counted = r.t.observe(r.cat, v, q, r.now)
-	r.troubled = r.counted.narrow(r.observed)
-	v.Volumes, v.Foreign, v.Summary = r.counted.page.Volumes, r.counted.page.Foreign, r.counted.page.Summary
 	if v.IsOnlyDisks() {
 		v.Disks = new(*v.Disks) // other views may share it
 		// Widest is the most disks that one volume needs.
-		v.Disks.Widest = min(r.counted.widest, len(v.Disks.Members()))
+		v.Disks.Widest = min(counted.widest, len(v.Disks.Members()))
 	}
-}
-
-// fillSpace adds the space that is left, and how much data would have no room after the loss of a disk.
-func (r *rendering) fillSpace() {
-	t, v := r.t, r.view
 	const defaultCollection = ""
-	r.usual = r.cat.Replication(defaultCollection, t.opt.DefaultReplication)
-	r.mainSpec = t.mainSpec(r.cat, v, r.usual)
-	drainOf := func(id volume.NodeID) volume.DrainOrder { return topology.Draining(r.cat, id) }
-	v.Space = t.space.sum(v.Nodes, r.mainSpec, drainOf)
-	t.addDeletedObjects(v)
-	r.worstLosses = t.fillShortfalls(v, r.observed, r.cat, r.now)
-}
+	usual := cat.Replication(defaultCollection, t.opt.DefaultReplication)
+	mainSpec := t.mainSpec(cat, &v, usual)
+	main := mainSpec.Placement
+	drainOf := func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) }
+	v.Space = t.space.sum(v.Nodes, mainSpec, drainOf)
+	t.addDeletedObjects(&v)
+	worstLosses := t.fillShortfalls(&v, observed, cat, now)
 
-func (r *rendering) newAdviser() *adviser {
-	t, v := r.t, r.view
-	return &adviser{
-		observed: r.observed,
-		settings: t.currentSettings(),
-		view:     v,
-		alive:    aliveNodes(v.Nodes),
-		catalog:  r.cat,
-		paused:   t.moves.isPaused(r.now),
-		absent:   t.absences.longAbsent(v, t.began, r.now),
-		wrongKey: r.wrongKey,
-		causes:   t.causesOfFullDisks(r.observed, v),
-	}
-}
-
-// fillProblems adds the work under way and the last backup to the view, and then collects the problems from all their
-// sources.
-func (r *rendering) fillProblems(adv *adviser) {
-	t, v, cat, members, now, troubled := r.t, r.view, r.cat, r.members, r.now, r.troubled
-	stalledCopying, stuckConversions := t.fillWork(adv)
+	adv := adviser{observed: observed, settings: t.currentSettings(), view: &v, alive: aliveNodes(v.Nodes), catalog: cat,
+		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
+	adv.causes = t.causesOfFullDisks(observed, &v)
+	stalledCopying, stuckConversions := t.fillWork(&adv)
 	v.Backup = t.opt.Backup()
 	v.Backup.LostKey = lostKeyOfBackup(v.Backup, v.S3)
-	noRoom := t.spaceProblems(adv, r.usual, now)
-	r.names = v.Names()
+
+	noRoom := t.spaceProblems(&adv, usual, now)
+
+	names := v.Names()
+	troubled := counted.narrow(observed) // observed, usually without the healthy volumes
 	leaderIsNew := now.Sub(t.began) < t.opt.Warmup
-	t.s3Doubts.fillView(v, troubled)
-	lostDecisions := t.lostDecisions.problems(v, now)
+	t.s3Doubts.fillView(&v, troubled)
+	lostDecisions := t.lostDecisions.problems(&v, now)
 	if _, superseded := nodeOfLaterCluster(cat, members); superseded {
 		// Another cluster has taken over the volumes of these masters. The advice to recover would not help, because
 		// the nodes know far higher versions of the entries. takeoverProblems has better advice.
 		lostDecisions = nil
 	}
-
 	v.Problems = slices.Concat(
 		// Those of servers come first, because other problems follow from them.
-		adv.nodeProblems(r.names),
+		adv.nodeProblems(names),
 		adv.masterProblems(cat.Version(), leaderIsNew),
 		lostDecisions,
-		clockProblems(v, r.names),
+		clockProblems(&v, names),
 		stalledCopying,
-		r.counted.singleHost.problems(r.observed, v.S3),
+		counted.singleHost.problems(observed, v.S3),
 		adv.volumeProblems(troubled),
 		forkProblems(troubled),
 		t.restores.problems(troubled, now),
-		t.rewriteProblems(troubled, adv),
-		foreignProblems(r.foreign),
-		foreignShardProblems(foreignStrays(cat, r.observed), adv.alive, t.opt.Placement),
+		t.rewriteProblems(troubled, &adv),
+		foreignProblems(foreign),
+		foreignShardProblems(foreignStrays(cat, observed), adv.alive, t.opt.Placement),
 		retypedProblems(troubled),
 		changedFilesProblems(troubled.Volumes, v.S3 != nil),
-		t.unreportedProblems(v, cat, now),
+		t.unreportedProblems(&v, cat, now),
 		leftOverProblems(v.LeftOvers),
 		t.adopter.notAdoptedProblems(),
 		stuckConversions,
-		secondClusterProblems(cat, members, v),
-		r.wrongKey.problems(),
+		secondClusterProblems(cat, members, &v),
+		wrongKey.problems(),
 		noKeyProblems(t.opt.AdmitsAnyNode),
 		t.sharedNameProblems(members),
 		deniedDeleteProblems(members),
 		certificateProblems(members),
 		t.opt.AlertProblems(),
-		takeoverProblems(cat, r.observed, members, v),
-		loneWriteProblems(members, troubled, v),
+		takeoverProblems(cat, observed, members, &v),
+		loneWriteProblems(members, troubled, &v),
 		noRoom,
-		t.fullSoonProblems(v),
-		shortfallProblems(v, r.worstLosses),
-		t.clusterProblems(troubled, adv),
+		t.fullSoonProblems(&v),
+		shortfallProblems(&v, worstLosses),
+		t.clusterProblems(troubled, &adv),
 		t.floating.problems(v.Floating, now),
 	)
-}
-
-// reviseAdvice adds what depends on all problems together. It withdraws or delays the advice to give up data that may
-// still be somewhere, adds the problems of a host's disks, and says what losses the cluster survives.
-func (r *rendering) reviseAdvice(adv *adviser) {
-	v := r.view
-	leaderIsNew := r.now.Sub(r.t.began) < startupGrace
-	v.Problems = adv.withUnheardServers(v.Problems, leaderIsNew)
-	dropHopelessEstimate(v)
-	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(v, r.mainSpec.Placement, r.counted)
-	v.HostsSurvive = survivalOfHosts(v, r.mainSpec.Placement, r.counted.singleHost)
-	v.OutOfReach = adv.findOutOfReach(r.troubled)
-	adviseOnOutOfReach(v)
+	v.Problems = adv.withUnheardServers(v.Problems, now.Sub(t.began) < startupGrace)
+	dropHopelessEstimate(&v)
+	v.Problems, v.Survives = adv.withDiskProblems(v.Problems), survival(&v, main, counted)
+	v.HostsSurvive = survivalOfHosts(&v, main, counted.singleHost)
+	v.OutOfReach = adv.findOutOfReach(troubled)
+	adviseOnOutOfReach(&v)
 	adviseOnUnusedFiles(v.Problems)
+
+	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
+	replaceNodeIDs(&v, names.Replacer())
+	v.NameData(t.opt.DataToName)
+	v.UnknownSeconds = t.unknown.seconds(v, now)
+	for _, i := range counted.repaired {
+		repaired = append(repaired, adv.alive.show(&observed.Volumes[i]))
+	}
+	return v, repaired
 }
 
 // fillWork adds the work under way to the view of adv: repairs, drains, conversions, moves, adoptions, and left-over
@@ -277,12 +208,9 @@ func (t *term) observe(
 	cat *catalog.Catalog, v *cluster.View, q cluster.ViewQuery, now time.Time,
 ) (placement.View, *census) {
 	leaderIsNew := now.Sub(t.began) < startupGrace
-	disksNeedAdvice := len(cat.Drains()) > 0 || slices.ContainsFunc(v.Nodes, hasDiskTrouble)
-	if !leaderIsNew && !disksNeedAdvice {
+	if !leaderIsNew && len(cat.Drains()) == 0 && !slices.ContainsFunc(v.Nodes, hasDiskTrouble) {
 		observed := t.topo.ViewWithoutVolumes(cat, now)
-		cached := t.censuses.find(observed, v, q)
-		volumesAreQuiet := cached != nil && cached.isQuiet()
-		if volumesAreQuiet && len(observed.Strays) == 0 {
+		if cached := t.censuses.find(observed, v, q); cached != nil && cached.isQuiet() && len(observed.Strays) == 0 {
 			return observed, cached
 		}
 	}
@@ -365,15 +293,9 @@ func (t *term) clusterProblems(troubled placement.View, adv *adviser) (out []clu
 	if unsure := placement.UnsureVolumes(troubled, t.opt.Placement); unsure.Count > 0 {
 		out = append(out, adv.unsureProblem(unsure))
 	}
-	return append(out, upgradeProblems(t.opt.Log)...)
-}
-
-// upgradeProblems reports the features that wait for the upgrade of an old master. A master that is merely down blocks
-// them too, but has its own problem.
-func upgradeProblems(log Log) (out []cluster.ViewProblem) {
-	for _, feature := range catalog.BlockedFeatures(log.Allows) {
-		refusal, ok := errors.AsType[*cluster.UpgradeError](log.Allows(feature.Version))
-		if ok && len(refusal.Old()) > 0 {
+	for _, feature := range catalog.BlockedFeatures(t.opt.Log.Allows) {
+		refusal, ok := errors.AsType[*cluster.UpgradeError](t.opt.Log.Allows(feature.Version))
+		if ok && len(refusal.Old()) > 0 { // a master that is merely down has its own problem
 			out = append(out, infoProblem(upgradeAwaited, "%s %v", feature.What, refusal))
 		}
 	}
@@ -453,13 +375,14 @@ func describeUnavailable(vol cluster.ViewVolume) string {
 	return " (" + strings.Join(out, ", ") + ")"
 }
 
-// damagedRecordProblems reports the records of the copy r on node that scrubbing has found damaged, and that no other
-// copy could repair. e is the entry that lists the copy.
+// damagedRecordProblems reports the records of the copy r that scrubbing has found damaged, and that no other copy
+// could repair. e is the entry that lists the copy. If a server that is down or a missing directory
+// may have good bytes, the advice is to bring that back. Otherwise the files are lost, and the advice is about them;
+// but lost blobs of S3 are left to the check of S3's objects, unless they keep a new copy from joining.
 func (a *adviser) damagedRecordProblems(
 	node volume.NodeID, r *volume.CopyReport, e *volume.Entry,
 ) []cluster.ViewProblem {
-	hasDamage := r != nil && r.Damaged != 0
-	if !hasDamage || r.Unrepairable { // rewriteProblems reports shards that cannot be repaired
+	if r == nil || r.Damaged == 0 || r.Unrepairable { // rewriteProblems reports shards that cannot be repaired
 		return nil
 	}
 	isOnOtherNode := func(h volume.Holder) bool { return h.Node != node }
@@ -471,51 +394,27 @@ func (a *adviser) damagedRecordProblems(
 	if r.BadFiles != "" {
 		p.What += "; no copy that is up has intact data of " + r.BadFiles
 	}
-	if advised, found := a.adviseOnGoodBytes(p, r, e); found {
-		return []cluster.ViewProblem{advised}
-	}
-	return a.adviseOnLostRecords(p, node, r, e)
-}
-
-// adviseOnGoodBytes looks for a server that is down, or a missing directory, which may have good bytes for the damaged
-// copy r. If it finds one, it returns p with the advice to bring that back.
-func (a *adviser) adviseOnGoodBytes(
-	p cluster.ViewProblem, r *volume.CopyReport, e *volume.Entry,
-) (advised cluster.ViewProblem, found bool) {
-	if down, ok := a.firstExpectedBack(slices.Concat(e.InSync, e.Joining)); ok {
-		return a.adviseOnDownServer(p, down), true
+	if down, ok := a.firstExpectedBack(slices.Concat(e.InSync, e.Joining)); ok { // its copy may have good bytes
+		return []cluster.ViewProblem{a.adviseOnDownServer(p, down)}
 	}
 	at, lacksDir := placement.FindMissingDir(a.observed)
 	mayHaveCopyOrShards := len(e.InSync) < e.Copies() || e.Coding != nil
-	filesAreAtStake := r.BadFiles != ""
-	if lacksDir && (mayHaveCopyOrShards || filesAreAtStake) {
+	if lacksDir && (mayHaveCopyOrShards || r.BadFiles != "") {
 		p.What = fmt.Sprintf("%s; %s of node %s may have intact data, but cannot be used", p.What, at.Dir, at.Node)
-		return a.adviseOnAwaited(p, at), true
+		return []cluster.ViewProblem{a.adviseOnAwaited(p, at)}
 	}
-	return p, false
-}
-
-// adviseOnLostRecords adds advice to p, the problem of damaged records in the copy r on node, for which no good bytes
-// are known. The advice depends on whether the report names their files. If it names all, and they are blobs that the
-// check of S3's objects reports, p is dropped, unless they keep a new copy from joining.
-func (a *adviser) adviseOnLostRecords(
-	p cluster.ViewProblem, node volume.NodeID, r *volume.CopyReport, e *volume.Entry,
-) []cluster.ViewProblem {
-	fileIDs := strings.Fields(r.BadFiles)
-	if len(fileIDs) == 0 {
-		p.What += "; /admin/scrub on that node has the details"
-		p = withFirstStep(p,
-			"delete the files that it names, or upload them again; if it names none, see limit 17 in LIMITS.md")
-		url := a.url(node)
-		p = withCommand(p, url, "weedd volume check --server", url, "--volume", r.Volume.String())
-		return []cluster.ViewProblem{p}
+	if ids := strings.Fields(r.BadFiles); len(ids) > 0 { // the report names file ids
+		if len(ids) == r.Damaged && a.isLeftToMetadata(e) { // ids covers all damage, and they are blobs of S3
+			return a.blockingBlobProblems(p, node, e)
+		}
+		// Any server that is down may have an old copy, because the entry forgets a holder once it is replaced.
+		return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, ids))
 	}
-	if allAreNamed := len(fileIDs) == r.Damaged; allAreNamed && a.isLeftToMetadata(e) {
-		return a.blockingBlobProblems(p, node, e)
-	}
-	// The first step is to start all servers that are down and expected back. Any of them may have an old copy with the
-	// files, because the entry forgets a holder once it is replaced.
-	return withDownServers(a.view, returnEndsLoss, a.adviseOnLostFiles(p, e, fileIDs))
+	p.What += "; /admin/scrub on that node has the details"
+	p = withFirstStep(p,
+		"delete the files that it names, or upload them again; if it names none, see limit 17 in LIMITS.md")
+	url := a.url(node)
+	return []cluster.ViewProblem{withCommand(p, url, "weedd volume check --server", url, "--volume", r.Volume.String())}
 }
 
 // nodeProblems reports volume servers and their disks.
@@ -556,10 +455,8 @@ func unreadyProblems(n cluster.ViewNode, name string) []cluster.ViewProblem {
 // absenceProblem reports a volume server that is down or was replaced.
 func (a *adviser) absenceProblem(n cluster.ViewNode, name string) (p cluster.ViewProblem, isAbsent bool) {
 	const wholeNode = ""
-	drain, draining := a.coveringDrain(n.ID, wholeNode)
-	isEmptied := draining && drain.Work.Copies == 0
-	switch {
-	case !n.Alive && isEmptied:
+	switch drain, draining := a.coveringDrain(n.ID, wholeNode); {
+	case !n.Alive && draining && drain.Work.Copies == 0:
 		return infoProblem(nodeDrained, "volume server %s is down and drained", name), true
 	case n.ReplacedBy != "":
 		return errorProblem(nodeReplaced, "volume server %s was replaced by a new one with its name or address; "+
@@ -567,17 +464,12 @@ func (a *adviser) absenceProblem(n cluster.ViewNode, name string) (p cluster.Vie
 	case !n.Alive:
 		p = errorProblem(nodeDown, "volume server %s %s", name, a.describeDown(n.URL, n.Stopped))
 		p.Planned = n.Stopped
-		if a.mayBeLost(n.ID, n.URL) && !draining {
+		if a.absent[n.ID] && !draining && !a.wrongKey.has(n.URL) {
 			p = withGiveUpHint(p, "weedd drain", a.address(n.ID))
 		}
 		return a.adviseOnDownServer(p, n), true
 	}
 	return p, false
-}
-
-// mayBeLost reports whether a node has been absent for long, and its host is not known to run with another key.
-func (a *adviser) mayBeLost(id volume.NodeID, address string) bool {
-	return a.absent[id] && !a.wrongKey.has(address)
 }
 
 func (a *adviser) describeDown(address string, planned bool) string {
@@ -596,97 +488,78 @@ const asideAdvice = "save what you need with weedd volume export, delete what wa
 // directory get a problem each. Folders that were moved aside share one problem, and those known to have files
 // that exist nowhere else share another.
 func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) {
-	var unique, moved []volume.SetAside
-	for _, aside := range n.Aside {
-		switch {
-		case aside.Only > 0: // it has files that its volume lacks
-			unique = append(unique, aside)
-		case aside.Moved:
-			moved = append(moved, aside)
-		default:
-			out = append(out, unusableFilesProblem(aside, name))
+	movedCount, uniqueCount := 0, 0
+	var last, unique volume.SetAside
+	for _, a := range n.Aside {
+		if a.Only > 0 { // it has files that its volume lacks
+			uniqueCount++
+			unique = a
+			continue
 		}
+		if a.Moved {
+			movedCount++
+			last = a
+			continue
+		}
+		if a.Bare { // only an index of shards, without data
+			p := warnProblem(indexLeftOver, "volume server %s: %s is not used: %s", name, a.Path, a.Reason)
+			out = append(out, withFirstStep(p,
+				"if its shards are on a disk that weedd was not given, add that disk; "+
+					"otherwise move it, its .ecj and its .vif out of that directory; then restart weedd there"))
+			continue
+		}
+		p := errorProblem(filesUnusable, "volume server %s: %s is set aside: %s", name, a.Path, a.Reason)
+		out = append(out, withFirstStep(p,
+			"remove the cause, or move the volume's files out of that directory; then restart weedd there"))
 	}
-	if len(unique) > 0 {
-		example := unique[len(unique)-1]
+	if uniqueCount > 0 {
 		p := warnProblem(asideUnique,
 			"volume server %s: %d of the directories set aside have files that exist nowhere else; one is %s: %s",
-			name, len(unique), example.Path, example.Reason)
+			name, uniqueCount, unique.Path, unique.Reason)
 		out = append(out, withFirstStep(p, asideAdvice))
 	}
-	if len(moved) > 0 {
-		out = append(out, withFirstStep(movedAsideProblem(moved, name), asideAdvice))
+	switch {
+	case movedCount == 1:
+		p := warnProblem(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason)
+		out = append(out, withFirstStep(p, asideAdvice))
+	case movedCount > 1:
+		p := warnProblem(asideKept, "volume server %s: %d directories are set aside and not served; one is %s: %s",
+			name, movedCount, last.Path, last.Reason)
+		out = append(out, withFirstStep(p, asideAdvice))
 	}
 	return out
-}
-
-// unusableFilesProblem reports files of a volume that the server called name cannot use, and has left in place.
-func unusableFilesProblem(aside volume.SetAside, name string) cluster.ViewProblem {
-	if aside.Bare { // only an index of shards, without data
-		p := warnProblem(indexLeftOver, "volume server %s: %s is not used: %s", name, aside.Path, aside.Reason)
-		return withFirstStep(p,
-			"if its shards are on a disk that weedd was not given, add that disk; "+
-				"otherwise move it, its .ecj and its .vif out of that directory; then restart weedd there")
-	}
-	p := errorProblem(filesUnusable, "volume server %s: %s is set aside: %s", name, aside.Path, aside.Reason)
-	return withFirstStep(p,
-		"remove the cause, or move the volume's files out of that directory; then restart weedd there")
-}
-
-// movedAsideProblem counts the folders that the server called name has moved aside, and describes the last.
-func movedAsideProblem(moved []volume.SetAside, name string) cluster.ViewProblem {
-	last := moved[len(moved)-1]
-	if len(moved) == 1 {
-		return warnProblem(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason)
-	}
-	return warnProblem(asideKept, "volume server %s: %d directories are set aside and not served; one is %s: %s",
-		name, len(moved), last.Path, last.Reason)
 }
 
 // masterProblems reports masters that are down, or too old for the protocol version in use. A new leader's gossip may
 // not have met all masters yet, so those are only called unseen.
 func (a *adviser) masterProblems(usedVersion uint8, leaderIsNew bool) (out []cluster.ViewProblem) {
 	for _, m := range a.view.Masters {
-		if isOnFaultyDisk(a.view, m.ID) {
-			continue
+		name, first := cmp.Or(m.Address, string(m.ID)), len(out)
+		hasItsAddress := func(o cluster.ViewMaster) bool { return o.Alive && o.Internal == m.Address }
+		switch {
+		case isOnFaultyDisk(a.view, m.ID):
+		case m.ID == "" && leaderIsNew:
+			out = append(out, warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name))
+		case isSurplusMaster(a.view, m):
+			p := errorProblem(masterDown, "a master that was taken off its disk still counts")
+			out = append(out, withCommand(p, "", "weedd master remove", m.RaftID))
+		case m.ID == "" && slices.ContainsFunc(a.view.Masters, hasItsAddress):
+			p := errorProblem(masterDown,
+				"the master that had the address %s is down; another master has that address now", name)
+			out = append(out, withFirstStep(p, "start weedd on each master's host where it does not run; "+
+				"if that master is permanently lost, run weedd master remove %s", m.RaftID))
+		case !m.Alive:
+			p := errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
+			p.Planned = m.Stopped
+			if a.absent[m.ID] && !a.wrongKey.has(m.Address) {
+				p = withGiveUpHint(p, "weedd master remove", a.masterArgument(m))
+			}
+			out = append(out, a.adviseOnDownHost(p, m.ID, m.Name, m.Address))
+		case m.Version < usedVersion && m.Version > 0: // 0 means that its version is not known
+			out = append(out, errorProblem(masterOld, "master %s cannot follow: it has protocol version %d, "+
+				"but the masters already use version %d; upgrade it", name, m.Version, usedVersion))
 		}
-		name := cmp.Or(m.Address, string(m.ID))
-		if p, ok := a.masterProblem(m, name, usedVersion, leaderIsNew); ok {
-			out = append(out, about(name, p)...)
-		}
+		about(name, out[first:]...) // sets the subject in place
 	}
 	return out
-}
-
-// masterProblem returns the first problem that applies to the master m, which is called name; false if none does.
-// usedVersion is the protocol version that the masters use. A master is unseen if raft lists it, but this leader does
-// not know its node.
-func (a *adviser) masterProblem(
-	m cluster.ViewMaster, name string, usedVersion uint8, leaderIsNew bool,
-) (p cluster.ViewProblem, ok bool) {
-	isUnseen := m.ID == ""
-	runsAtItsAddress := func(other cluster.ViewMaster) bool { return other.Alive && other.Internal == m.Address }
-	switch {
-	case isUnseen && leaderIsNew:
-		return warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name), true
-	case isSurplusMaster(a.view, m):
-		p = errorProblem(masterDown, "a master that was taken off its disk still counts")
-		return withCommand(p, "", "weedd master remove", m.RaftID), true
-	case isUnseen && slices.ContainsFunc(a.view.Masters, runsAtItsAddress):
-		p = errorProblem(masterDown,
-			"the master that had the address %s is down; another master has that address now", name)
-		return withFirstStep(p, "start weedd on each master's host where it does not run; "+
-			"if that master is permanently lost, run weedd master remove %s", m.RaftID), true
-	case !m.Alive:
-		p = errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
-		p.Planned = m.Stopped
-		if a.mayBeLost(m.ID, m.Address) {
-			p = withGiveUpHint(p, "weedd master remove", a.masterArgument(m))
-		}
-		return a.adviseOnDownHost(p, m.ID, m.Name, m.Address), true
-	case m.Version < usedVersion && m.Version > 0: // 0 means that its version is not known
-		return errorProblem(masterOld, "master %s cannot follow: it has protocol version %d, "+
-			"but the masters already use version %d; upgrade it", name, m.Version, usedVersion), true
-	}
-	return p, false
 }

@@ -34,7 +34,6 @@ func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery)
 	}
 	alive, builder := aliveNodes(v.Nodes), summary.NewBuilder(q, v.Names())
 	works := func(h volume.Holder) bool { return alive[h.Node] && !isOnFaultyDisk(v, h.Node) }
-	hasRepairedRecords := func(c placement.Copy) bool { return c.Report.Mended > 0 }
 	var shown cluster.ViewVolume // its memory is reused for all volumes
 	for i := range observed.Volumes {
 		vol := &observed.Volumes[i]
@@ -43,7 +42,7 @@ func countVolumes(observed placement.View, v *cluster.View, q cluster.ViewQuery)
 			counted.troubled = append(counted.troubled, i)
 			counted.needsPlans = counted.needsPlans || needsPlan(vol)
 		}
-		if slices.ContainsFunc(vol.Copies, hasRepairedRecords) {
+		if slices.ContainsFunc(vol.Copies, func(c placement.Copy) bool { return c.Report.Mended > 0 }) {
 			counted.repaired = append(counted.repaired, i)
 		}
 		counted.singleHost.add(&shown)
@@ -100,32 +99,21 @@ func (alive liveness) show(vol *placement.Volume) (out cluster.ViewVolume) {
 
 // fill writes vol into out as operators see it, with the state of each copy. It reuses the memory of out.
 func (alive liveness) fill(out *cluster.ViewVolume, vol *placement.Volume) {
-	e := vol.Entry
-	out.Entry, out.Copies = *e, slices.Grow(out.Copies[:0], len(e.InSync)+len(e.Joining))
-	add := func(holders []volume.Holder, inSync bool) {
+	out.Entry, out.Copies = *vol.Entry, slices.Grow(out.Copies[:0], len(vol.Entry.InSync)+len(vol.Entry.Joining))
+	for i, holders := range [][]volume.Holder{vol.Entry.InSync, vol.Entry.Joining} {
+		inSync := i == 0
 		for _, h := range holders {
-			c := cluster.ViewCopy{Node: h.Node, InSync: inSync, Bad: vol.WhyBad(h), Report: reportFor(vol, h)}
+			c := cluster.ViewCopy{Node: h.Node, InSync: inSync, Bad: vol.WhyBad(h)}
+			for _, r := range vol.Copies {
+				// Any report of that node will do, but the one of this very copy is preferred.
+				if r.Node == h.Node && (c.Report == nil || r.Report.Copy == h.Copy) {
+					c.Report = r.Report
+				}
+			}
 			c.State = cluster.CopyStateOf(h, inSync, alive[h.Node], c.Bad, c.Report)
 			out.Copies = append(out.Copies, c)
 		}
 	}
-	const inSync, joining = true, false
-	add(e.InSync, inSync)
-	add(e.Joining, joining)
-}
-
-// reportFor returns the report of the copy h. If its node has reported only other copies of vol, it returns the first
-// of those; nil if there is none.
-func reportFor(vol *placement.Volume, h volume.Holder) (report *volume.CopyReport) {
-	for _, c := range vol.Copies {
-		if c.Node != h.Node {
-			continue
-		}
-		if report == nil || c.Report.Copy == h.Copy {
-			report = c.Report
-		}
-	}
-	return report
 }
 
 // viewVolume returns vol in the form that operators see, with every copy marked as away. It is for callers

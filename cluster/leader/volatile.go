@@ -54,7 +54,7 @@ func (m *volatileState) handle(q cluster.MemoryRequest, now time.Time) (out clus
 		m.grantLease(*q.Lease, now)
 	case q.Release != nil:
 		name = q.Release.Lock
-		if callerHoldsIt := m.locks[name].LockProof == q.Release.Had; callerHoldsIt {
+		if m.locks[name].LockProof == q.Release.Had {
 			delete(m.locks, name)
 		}
 	case q.Vacuum != nil && q.Vacuum.ByPlugin:
@@ -72,8 +72,8 @@ func (m *volatileState) handle(q cluster.MemoryRequest, now time.Time) (out clus
 	return out, nil
 }
 
-// grantLease grants a lock if it is free, or renews it if the caller holds it. A request that is repeated, because its
-// response was lost, changes nothing.
+// grantLease makes l.Wanted the holder of the lock l.Lock, if the lock is free or l.Had is the present holder's proof.
+// If the lock has the wanted token already, the request is a retry after a lost response, and changes nothing.
 func (m *volatileState) grantLease(l cluster.Lease, now time.Time) {
 	h, held := m.locks[l.Lock]
 	heldByOther := held && h.LockProof != l.Had
