@@ -100,25 +100,23 @@ func (a *adopter) planShardAdoptions(view placement.View, now time.Time) []place
 	if a.opt.Log.Allows(formVersion) != nil {
 		return nil
 	}
-	// The planner calls this to learn for how long a volume has lacked shards. It also starts or stops that clock.
-	missingFor := func(id volume.ID, lacksShards bool) time.Duration {
-		if !lacksShards {
+	return placement.PlanShardAdoptions(view, a.opt.Placement, func(id volume.ID, lacksShards bool) time.Duration {
+		switch {
+		case !lacksShards:
 			delete(a.shardsMissingSince, id)
 			return 0
-		}
-		if a.shardsMissingSince[id].IsZero() {
+		case a.shardsMissingSince[id].IsZero():
 			a.shardsMissingSince[id] = now
 		}
 		return now.Sub(a.shardsMissingSince[id])
-	}
-	return placement.PlanShardAdoptions(view, a.opt.Placement, missingFor)
+	})
 }
 
 // formVersion is the protocol version of masters that know volume.Entry.Form.
 var formVersion = versionOfChange(catalog.Change{Next: volume.Entry{Form: volume.FormShards}})
 
 // adoptForeignShards begins to adopt the volumes that op names and SeaweedFS has erasure-coded, and returns an
-// explanation for each. A dry run only returns the explanations.
+// explanation for each. A dry run only returns those. It fails unless the adoption of every such volume has begun.
 func (a *adopter) adoptForeignShards(ctx context.Context, op cluster.Code) (adopted []cluster.Explanation, err error) {
 	cat, _ := a.opt.Log.Catalog()
 	var ids []volume.ID
@@ -132,42 +130,34 @@ func (a *adopter) adoptForeignShards(ctx context.Context, op cluster.Code) (adop
 	if len(ids) == 0 || op.DryRun {
 		return adopted, nil
 	}
-	if err := a.beginShardAdoptions(ctx, cat, ids); err != nil {
-		return nil, err
-	}
-	return adopted, nil
-}
-
-// beginShardAdoptions proposes the adoptions of the erasure-coded volumes ids. It fails unless all of them have begun.
-func (a *adopter) beginShardAdoptions(ctx context.Context, cat *catalog.Catalog, ids []volume.ID) error {
 	if a.opt.Placement.NoAdopt {
-		return fmt.Errorf("%w: volume %d stays in SeaweedFS's shards because master.adopt is false",
+		return nil, fmt.Errorf("%w: volume %d stays in SeaweedFS's shards because master.adopt is false",
 			volume.ErrBadRequest, ids[0])
 	}
 	if err := a.opt.Log.Allows(formVersion); err != nil {
-		return fmt.Errorf("volumes %v, which SeaweedFS has erasure-coded: %w", ids, err)
+		return nil, fmt.Errorf("volumes %v, which SeaweedFS has erasure-coded: %w", ids, err)
 	}
 	// The plan would also adopt other volumes that have long lacked shards, so it is told that none has.
 	neverMissing := func(volume.ID, bool) time.Duration { return 0 }
 	view := a.topo.View(cat, time.Now())
 	for _, plan := range placement.PlanShardAdoptions(view, a.opt.Placement, neverMissing, ids...) {
 		if plan.Adopt == nil {
-			return fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, plan.Volume, plan.Problem)
+			return nil, fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, plan.Volume, plan.Problem)
 		}
 		if err := a.proposeAdopt(ctx, plan.Adopt); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	// A volume for which no plan was made has caused no error above. Only the catalog shows that it was left out.
 	cat, _ = a.opt.Log.Catalog()
 	for _, id := range ids {
 		if _, begun := cat.Volume(id); !begun {
-			return fmt.Errorf(
+			return nil, fmt.Errorf(
 				"%w: volume %d: nodes with its shards are down or have not reported their volumes yet",
 				volume.ErrUnavailable, id)
 		}
 	}
-	return nil
+	return adopted, nil
 }
 
 // proposeAdopt proposes an adoption. It gives the first copy an id if the plan has left that open.
@@ -192,10 +182,9 @@ func (a *adopter) pendingAdoptions(view placement.View) (ids []volume.ID) {
 	for _, s := range view.Strays {
 		id := s.Report.Volume
 		_, inCatalog := cat.Volume(id)
-		isNew := !inCatalog && !s.Deleted
-		adoptable := s.Report.IsForeign() && s.Report.Adoptable
+		adoptable := s.Report.IsForeign() && s.Report.Adoptable && !inCatalog && !s.Deleted
 		refused := a.notAdopted[id] != "" || a.opt.Placement.NoAdopt
-		if isNew && adoptable && !refused {
+		if adoptable && !refused {
 			ids = append(ids, id)
 		}
 	}
@@ -217,8 +206,7 @@ func (a *adopter) notAdoptedProblems() (out []cluster.ViewProblem) {
 func adoptionProblem(vol placement.Volume) cluster.ViewProblem {
 	first := vol.Entry.InSync[0]
 	for _, c := range vol.Copies {
-		isFirst := c.Node == first.Node && c.Report.Copy == first.Copy
-		if isFirst && c.Report.State != volume.CopyHealthy {
+		if c.Node == first.Node && c.Report.Copy == first.Copy && c.Report.State != volume.CopyHealthy {
 			return errorProblem(adoptionFailed, "volume %d cannot be adopted from SeaweedFS's files: node %s: %s",
 				vol.Entry.Volume, first.Node, c.Report.Reason)
 		}

@@ -172,8 +172,7 @@ func (a *adviser) blockingProblem(id volume.ID) (cause cluster.ViewProblem, bloc
 }
 
 // adviseOnFullDisk adds advice to the problem p of a full disk. The leader moves volumes off it by itself wherever
-// another disk has space, so weedd balance is advised only to end a pause. If no move is planned, the advice follows
-// from why the disk is full.
+// another disk has space, so weedd balance is advised only to end a pause.
 func (a *adviser) adviseOnFullDisk(p cluster.ViewProblem, node volume.NodeID, dir string) cluster.ViewProblem {
 	movesOff := func(m cluster.ViewMove) bool { return m.From == node && m.FromDir == dir }
 	if slices.ContainsFunc(a.view.Balance.Moves, movesOff) {
@@ -287,16 +286,26 @@ func howToStopForRecovery(v *cluster.View) string {
 	return "stop weedd on all masters, and move the directory raft away on all but this one (see weedd recover --help)"
 }
 
-// unsureProblem reports the volumes that have been waiting since the masters were recovered, with advice on what they
-// wait for.
+// unsureProblem reports the volumes that have been waiting since the masters were recovered.
 func (a *adviser) unsureProblem(unsure placement.UnsureStatus) cluster.ViewProblem {
 	p := errorProblem(volumesUnsure, "%s %s been waiting since the masters were recovered: %s",
 		volume.Count(unsure.Count, "volume"), volume.Agree(unsure.Count, "has", "have"), unsure.Why)
+	var ids []string
 	switch {
-	case len(unsure.Without) > 0:
-		return adviseOnAwaitedNodes(p, a.view, unsure.Without)
+	case len(unsure.Without) > 0: // they wait for these nodes
+		for _, id := range unsure.Without {
+			ids = append(ids, string(id)) // an address may belong to another node by now
+		}
+		if a.view.IsOnlyDisks() && !slices.ContainsFunc(unsure.Without, a.view.Disks.Has) { // all were replaced
+			p = withFirstStep(p, "a disk that was replaced never reports; "+
+				"if it can be read, mount it at a free path, "+
+				"and do any rescue that this status then names%sstop weedd", cluster.Then)
+		} else {
+			p = withFirstStep(p, "start those nodes with all their disks, and nothing else is needed; "+
+				"only if a missing node or disk is permanently lost, %s", howToStopForRecovery(a.view))
+		}
+		return withCommand(p, a.view.Leader.Address, "weedd recover --without", strings.Join(ids, ","))
 	case len(unsure.Forget) > 0: // no node has a usable copy of these
-		var ids []string
 		for _, id := range unsure.Forget[:min(len(unsure.Forget), maxForgetVolumes)] {
 			ids = append(ids, id.String())
 		}
@@ -312,31 +321,12 @@ func (a *adviser) unsureProblem(unsure placement.UnsureStatus) cluster.ViewProbl
 	return p
 }
 
-// adviseOnAwaitedNodes advises to start the nodes that volumes wait for after a recovery, or to recover without them.
-func adviseOnAwaitedNodes(p cluster.ViewProblem, v *cluster.View, awaited []volume.NodeID) cluster.ViewProblem {
-	allWereReplaced := v.IsOnlyDisks() && !slices.ContainsFunc(awaited, v.Disks.Has)
-	if allWereReplaced {
-		p = withFirstStep(p, "a disk that was replaced never reports; "+
-			"if it can be read, mount it at a free path, "+
-			"and do any rescue that this status then names%sstop weedd", cluster.Then)
-	} else {
-		p = withFirstStep(p, "start those nodes with all their disks, and nothing else is needed; "+
-			"only if a missing node or disk is permanently lost, %s", howToStopForRecovery(v))
-	}
-	var ids []string
-	for _, id := range awaited {
-		ids = append(ids, string(id)) // an address may belong to another node by now
-	}
-	return withCommand(p, v.Leader.Address, "weedd recover --without", strings.Join(ids, ","))
-}
-
 func (a *adviser) adviseOnDownServer(p cluster.ViewProblem, n cluster.ViewNode) cluster.ViewProblem {
 	return a.adviseOnDownHost(p, n.ID, n.Name, n.URL)
 }
 
-// adviseOnDownHost adds to p how to bring back the node id, which is down and was last at address. Usually the advice
-// is to start weedd there. It differs if the node belongs to one of a host's disks, if the address does not lead to the
-// node, or if the host has the wrong cluster key.
+// adviseOnDownHost adds to p how to bring back the node id, which was last at address. Gossip cannot tell
+// a node that has stopped from one that runs but is cut off.
 func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name, address string) cluster.ViewProblem {
 	if d, ok := a.view.FindDisk(id); ok {
 		return adviseOnDownDisk(p, id, d)
@@ -348,15 +338,12 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name
 		p = withFirstStep(p, "give that host the cluster key of the other nodes")
 		return withCommand(p, address, "systemctl restart weedd")
 	}
-	// Gossip cannot tell a node that has stopped from one that is cut off, so the operator must check that. Only the
-	// node's own problem says so, not those of its volumes.
-	if isOfType(p, nodeDown, masterDown) {
+	if isOfType(p, nodeDown, masterDown) { // the problems of its volumes do not repeat this step
 		p = withFirstStep(p, cluster.CheckNotRunning)
 	}
 	isOnThatHost := func(m cluster.ViewMaster) bool { return hostOf(m.Address) == hostOf(address) }
 	hasMaster := slices.ContainsFunc(a.view.Masters, isOnThatHost)
-	wasLeftOutOfRecovery := !hasMaster && slices.Contains(a.observed.Waived, id)
-	if isOfType(p, nodeDown) && wasLeftOutOfRecovery {
+	if isOfType(p, nodeDown) && !hasMaster && slices.Contains(a.observed.Waived, id) {
 		// It may have been a master, and must not return with its state from before; see limit 2 in LIMITS.md.
 		p.First += cluster.Then + "weedd recover has given that host up, so move raft out of its data directory, " +
 			"if that has one"

@@ -1,8 +1,6 @@
 package leader
 
 import (
-	"slices"
-
 	"weedd/cluster"
 	"weedd/volume"
 )
@@ -20,27 +18,16 @@ const verifyAdvice = "on the host that makes the backups, run weedd backup DIR -
 
 // backupProblems reports backups that are overdue or damaged. These are only warnings, so that they do not
 // hold up whoever waits for a whole cluster.
-func backupProblems(b cluster.ViewBackup) []cluster.ViewProblem {
-	return slices.Concat(overdueBackupProblems(b), backupProofProblems(b))
-}
-
-func overdueBackupProblems(b cluster.ViewBackup) []cluster.ViewProblem {
-	if !b.Overdue() {
-		return nil
+func backupProblems(b cluster.ViewBackup) (problems []cluster.ViewProblem) {
+	if b.Overdue() {
+		p := warnProblem(backupOverdue, "the last good backup, of %s, is older than master.backup_overdue allows", b.Began())
+		if b.Last.IsZero() {
+			p = warnProblem(backupOverdue, "there is no good backup yet, and master.backup_overdue expects one")
+		}
+		problems = append(problems, withFirstStep(p, "on the host that makes the backups, "+
+			"see what failed with journalctl -u weedd-backup, and run systemctl start weedd-backup; "+
+			"without that service, run weedd backup DIR"))
 	}
-	p := warnProblem(backupOverdue, "the last good backup, of %s, is older than master.backup_overdue allows",
-		b.Began())
-	if b.Last.IsZero() {
-		p = warnProblem(backupOverdue, "there is no good backup yet, and master.backup_overdue expects one")
-	}
-	return []cluster.ViewProblem{withFirstStep(p, "on the host that makes the backups, "+
-		"see what failed with journalctl -u weedd-backup, and run systemctl start weedd-backup; "+
-		"without that service, run weedd backup DIR")}
-}
-
-// backupProofProblems reports the damage that the last verification of the backups has found, and a verification that
-// is overdue.
-func backupProofProblems(b cluster.ViewBackup) (problems []cluster.ViewProblem) {
 	switch proof := b.Proof; {
 	case proof.Hurt > 0: // some backups are still damaged
 		p := warnProblem(backupDamaged,
@@ -63,18 +50,13 @@ func backupProofProblems(b cluster.ViewBackup) (problems []cluster.ViewProblem) 
 	return problems
 }
 
-// oldCommandProblems warns if a release before 0.7.0 has made the last backup. Such a release does not say which one it
-// is, so it may be older than the features that the cluster uses. Its restore would then silently leave data out.
+// oldCommandProblems warns if a release before 0.7.0 has made the last backup. Those releases do not record their
+// number, so the backup may come from one that is too old for the cluster's data, and restores only part of it.
 func oldCommandProblems(v *cluster.View) []cluster.ViewProblem {
-	const (
-		firstWithBackups = 3 // no release that makes backups has a lower protocol version
-		lastUnnamed      = 6 // the protocol version of the last release that does not say which one it is
-	)
+	const firstWithBackups, lastUnnamed = 3, 6 // protocol versions of the oldest and the newest of those releases
 	if !v.Backup.ByOldCommand || v.Oldest.Protocol <= firstWithBackups {
 		return nil
 	}
-	// The oldest release that understands what the cluster may use. The command in question can be no newer than
-	// lastUnnamed, so no newer release is named.
 	neededRelease := cluster.FirstRelease(min(v.Oldest.Protocol, lastUnnamed))
 	p := warnProblem(backupByOldCommand,
 		"a release before 0.7.0 has made the last backup, of %s; if that release is older than %s, "+

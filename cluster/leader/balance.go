@@ -35,7 +35,7 @@ type balancer struct {
 func (b *balancer) currentPlan(view placement.View, settings placement.Settings, now time.Time) placement.BalancePlan {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if isRecent := !b.plannedAt.IsZero() && now.Sub(b.plannedAt) < 2*b.planInterval(); isRecent {
+	if !b.plannedAt.IsZero() && now.Sub(b.plannedAt) < 2*b.planInterval() {
 		return b.lastPlan
 	}
 	return b.planLocked(view, settings, now)
@@ -66,30 +66,25 @@ func (b *balancer) startCooldown(moves []cluster.ViewMove, now time.Time) {
 	}
 }
 
-// planLocked computes and stores a new plan of moves, which leaves out the volumes that have moved recently.
+// planLocked computes and stores a new plan of moves. It first marks in view the volumes that are moving or have
+// moved recently, so that the plan leaves them out.
 func (b *balancer) planLocked(view placement.View, settings placement.Settings, now time.Time) placement.BalancePlan {
-	b.markMovedLocked(view, now)
-	began := time.Now()
-	b.lastPlan = placement.PlanBalance(view, settings)
-	b.plannedAt, b.planDuration = now, time.Since(began)
-	return b.lastPlan
-}
-
-// markMovedLocked sets MovedRecently on the volumes of view that are in their cooldown. It renews the cooldown of those
-// that are moving, and forgets the cooldowns that are over.
-func (b *balancer) markMovedLocked(view placement.View, now time.Time) {
 	if b.cooldownUntil == nil {
 		b.cooldownUntil = map[volume.ID]time.Time{}
 	}
 	for i := range view.Volumes {
 		vol := &view.Volumes[i]
 		id := vol.Entry.Volume
-		if isMoving := len(vol.Entry.Leaving) > 0; isMoving {
+		if len(vol.Entry.Leaving) > 0 {
 			b.cooldownUntil[id] = now.Add(moveCooldown)
 		}
 		vol.MovedRecently = now.Before(b.cooldownUntil[id])
 	}
 	maps.DeleteFunc(b.cooldownUntil, func(_ volume.ID, until time.Time) bool { return !now.Before(until) })
+	began := time.Now()
+	b.lastPlan = placement.PlanBalance(view, settings)
+	b.plannedAt, b.planDuration = now, time.Since(began)
+	return b.lastPlan
 }
 
 // startMoves renews the balancing plan when that is due, and begins its next moves, unless moves are paused. If the
@@ -136,8 +131,7 @@ func (t *term) nextMoves(view placement.View, planned []cluster.ViewMove, hasOth
 		if running+len(next) >= maxConcurrentMoves {
 			break
 		}
-		exists, nodesAreFree := findVolume(view, m.Volume) != nil, !busy[m.From] && !busy[m.To]
-		if exists && nodesAreFree && t.mayMove(m, hasOtherWork) {
+		if findVolume(view, m.Volume) != nil && !busy[m.From] && !busy[m.To] && t.mayMove(m, hasOtherWork) {
 			next = append(next, m)
 		}
 		// The nodes count as busy even if m has to wait, because their later moves were planned on its result.
@@ -149,10 +143,7 @@ func (t *term) nextMoves(view placement.View, planned []cluster.ViewMove, hasOth
 // mayMove reports whether m may begin now. A move off a nearly full disk always may. Others wait while a
 // repair or a drain is making copies, or balancing is paused.
 func (t *term) mayMove(m cluster.ViewMove, hasOtherWork bool) bool {
-	if m.Relief {
-		return true
-	}
-	return !hasOtherWork && t.moves.whyPaused() == ""
+	return m.Relief || (!hasOtherWork && t.moves.whyPaused() == "")
 }
 
 // movesUnderWay counts the volumes that are moving, and returns the nodes that take part.

@@ -68,8 +68,7 @@ func (p *cadence) noteNodes(nodes []placement.Node, volumes int, now time.Time) 
 		}
 	}
 	if down > p.nodesDown && !p.hasDelayedSurvey(volumes) {
-		timeForFailover := time.Duration(volumes) * failoverPerVolume
-		p.heldUntil = now.Add(timeForFailover)
+		p.heldUntil = now.Add(time.Duration(volumes) * failoverPerVolume)
 	}
 	p.nodesDown = down
 }
@@ -98,8 +97,7 @@ func (p *cadence) beginRound(volumes int, now time.Time) (survey bool) {
 // maySkipSurvey reports whether a survey that is due can be left out, because nothing has changed since a recent one.
 func (p *cadence) maySkipSurvey(volumes int, now time.Time) bool {
 	nothingHasChanged := p.isQuiet() && p.changedAt.Before(p.surveyedAt)
-	lastIsRecent := now.Sub(p.surveyedAt) < longestSurveyPause(volumes)
-	return nothingHasChanged && lastIsRecent
+	return nothingHasChanged && now.Sub(p.surveyedAt) < longestSurveyPause(volumes)
 }
 
 // longestSurveyPause returns for how long surveys may be skipped while nothing changes.

@@ -24,14 +24,11 @@ type cachedCensus struct {
 	alive    liveness
 }
 
-// isCacheable reports whether the cache can serve the query q on the view v.
+// isCacheable reports whether the cache can serve q. It cannot serve filters or a list of all volumes. Nor is
+// it used while there are foreign volumes, which come and go with their nodes, or while a disk is faulty, whose node
+// may seem alive.
 func isCacheable(v *cluster.View, q cluster.ViewQuery) bool {
-	if listsAll := q.Limit == cluster.NoLimit; listsAll || summary.HasFilter(q) {
-		return false
-	}
-	// The cache would miss changes: foreign volumes come and go with their nodes, and the node of a faulty disk may
-	// still seem alive.
-	return len(v.Foreign) == 0 && len(v.Disks.Faulty()) == 0
+	return q.Limit != cluster.NoLimit && !summary.HasFilter(q) && len(v.Foreign) == 0 && len(v.Disks.Faulty()) == 0
 }
 
 // withSameNodes returns the last census, the totals over all volumes. It returns nil if there is none, or if it is
@@ -95,80 +92,59 @@ func (c *censusCache) totals(observed placement.View, v *cluster.View) *census {
 	return totals
 }
 
-// updated derives the census of observed from the last one, by counting only the volumes that have changed. It returns
-// nil if that is not possible, so that all volumes must be counted anew.
+// updated derives the census of observed, the totals that weedd status shows, from the last one, by counting only the
+// volumes that have changed. It returns nil if all must be counted anew: volumes have come or gone, many have changed,
+// or one that has changed has or had something to report.
 func (last *cachedCensus) updated(observed placement.View, v *cluster.View) *census {
-	// With a host's disks the census also has extremes over all volumes. Unlike sums, those cannot be adjusted.
-	if v.Disks != nil {
+	if len(last.volumes) != len(observed.Volumes) || v.Disks != nil { // disks need extremes, which cannot be adjusted
 		return nil
 	}
-	before, after, ok := last.changedVolumes(observed)
-	if !ok {
-		return nil
-	}
-	// The totals lose what the changed volumes were, and gain what they are now.
-	lost, gained := countVolumes(before, v, cluster.ViewQuery{}), countVolumes(after, v, cluster.ViewQuery{})
-	// A census also lists the volumes that have something to report, and only a full count renews those lists.
-	if hasSomethingToReport := !lost.isQuiet() || !gained.isQuiet(); hasSomethingToReport {
-		return nil
-	}
-	next := *last.census
-	next.singleHost.together += gained.singleHost.together - lost.singleHost.together
-	next.page.Summary = summary.Replace(last.page.Summary, lost.page.Summary, gained.page.Summary)
-	if next.page.Summary == nil { // the changed volumes lie in other directories now
-		return nil
-	}
-	return &next
-}
-
-// changedVolumes returns two views of the volumes that have changed since the last census: as they were then, and as
-// they are in observed. ok is false if volumes have come or gone, or more than about a quarter have changed.
-func (last *cachedCensus) changedVolumes(observed placement.View) (before, after placement.View, ok bool) {
-	if len(last.volumes) != len(observed.Volumes) {
-		return before, after, false
-	}
-	before.Nodes, after.Nodes = observed.Nodes, observed.Nodes
+	before, after := placement.View{Nodes: observed.Nodes}, placement.View{Nodes: observed.Nodes}
 	for i := range observed.Volumes {
 		was, is := &last.volumes[i], &observed.Volumes[i]
-		isUnchanged := was.Entry == is.Entry && slices.Equal(was.Copies, is.Copies) && slices.Equal(was.Unfit, is.Unfit)
-		if isUnchanged {
+		if was.Entry == is.Entry && slices.Equal(was.Copies, is.Copies) && slices.Equal(was.Unfit, is.Unfit) {
 			continue
 		}
 		isOtherVolume := was.Entry.Volume != is.Entry.Volume || was.Entry.Spec != is.Entry.Spec
 		manyChanged := len(after.Volumes) > len(observed.Volumes)/4
 		if isOtherVolume || manyChanged {
-			return before, after, false
+			return nil
 		}
 		before.Volumes = append(before.Volumes, *was)
 		after.Volumes = append(after.Volumes, *is)
 	}
-	return before, after, true
+	// The totals lose what the changed volumes were, and gain what they are now.
+	lost, gained := countVolumes(before, v, cluster.ViewQuery{}), countVolumes(after, v, cluster.ViewQuery{})
+	if !lost.isQuiet() || !gained.isQuiet() { // only a full count renews the lists of what there is to report
+		return nil
+	}
+	next := *last.census
+	next.singleHost.together += gained.singleHost.together - lost.singleHost.together
+	next.page.Summary = summary.Replace(last.page.Summary, lost.page.Summary, gained.page.Summary)
+	if next.page.Summary == nil {
+		return nil
+	}
+	return &next
 }
 
-// withPage returns a copy of s, the census of observed, that also lists the page of volumes for a query without
-// filters. To save time it examines only the volumes that can be on that page.
+// withPage returns a copy of s, the census of observed, that also lists the page of volumes for a query
+// without filters. To save time it examines only the volumes from q.After to the end of that page, and the
+// troubled ones, which may be listed first.
 func (s *census) withPage(observed placement.View, v *cluster.View, q cluster.ViewQuery) *census {
-	candidates := placement.View{Volumes: s.pageCandidates(observed.Volumes, q)}
-	page := countVolumes(candidates, v, q).page
-	totals := *s.page.Summary
-	totals.Next = page.Summary.Next // the sums stay those of all volumes; only the link to the next page is new
-	out := *s
-	out.page.Volumes, out.page.Summary = page.Volumes, &totals
-	return &out
-}
-
-// pageCandidates returns those of all volumes that can be on the page for q: the ones from q.After to the end of that
-// page, and the troubled ones beyond it, which may be listed first.
-func (s *census) pageCandidates(all []placement.Volume, q cluster.ViewQuery) []placement.Volume {
+	all := observed.Volumes
 	first, _ := slices.BinarySearchFunc(all, q.After, compareWithID)
 	skip, limit := min(max(q.Skip, 0), len(all)), min(q.Limit, len(all)) // so that their sum cannot overflow
 	// Two more: the first may be q.After itself, and the last shows that another page follows.
 	end := min(first+skip+limit+2, len(all))
-	candidates := slices.Clone(all[first:end])
-	for _, i := range s.troubled {
+	candidates := placement.View{Volumes: slices.Clone(all[first:end])}
+	for _, i := range s.troubled { // degraded ones may come first
 		if i >= end {
-			candidates = append(candidates, all[i])
+			candidates.Volumes = append(candidates.Volumes, all[i])
 		}
 	}
-	return candidates
+	page := countVolumes(candidates, v, q).page
+	out, sum := *s, *s.page.Summary
+	sum.Next = page.Summary.Next // the sums stay those of all volumes; only the link to the next page is new
+	out.page.Volumes, out.page.Summary = page.Volumes, &sum
+	return &out
 }

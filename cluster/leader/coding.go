@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -66,13 +67,14 @@ func (t *term) automaticCoding(now time.Time) placement.CodeSettings {
 func (t *term) startConversions(view placement.View, now time.Time) {
 	c := &t.conversions
 	if uploadsAwaitShards := t.roomMaker.current().Codes; now.Before(c.nextCheckAt) && !uploadsAwaitShards {
-		// Whoever requested this survey may be waiting for the check that is skipped here, so another one is requested.
-		if t.cadence.wasRequested {
+		if t.cadence.wasRequested { // this survey may have been requested for the check, so the request is renewed
 			t.cadence.requestSurvey()
 		}
 		return
 	}
-	defer c.scheduleNextCheck(now, time.Now())
+	began := time.Now()
+	// Checks take at most a twentieth of the time.
+	defer func() { c.nextCheckAt = now.Add(max(conversionInterval, 20*time.Since(began))) }()
 	settings := t.automaticCoding(now)
 	plan := placement.PlanConversions(view, t.opt.Placement, settings)
 	c.updateSummary(view, settings, plan, now)
@@ -89,12 +91,6 @@ func (t *term) startConversions(view placement.View, now time.Time) {
 		t.proposeSteps(steps)
 		t.cadence.requestSurvey()
 	}
-}
-
-// scheduleNextCheck ends a check for conversions. It spaces the checks so that they take at most a twentieth of the
-// time.
-func (c *conversionState) scheduleNextCheck(roundBegan, checkBegan time.Time) {
-	c.nextCheckAt = roundBegan.Add(max(conversionInterval, 20*time.Since(checkBegan)))
 }
 
 func (c *conversionState) isBusy() bool {
@@ -132,8 +128,7 @@ func (c *conversionState) noteOutcomes(steps []placement.Step, now time.Time) {
 	defer c.mu.Unlock()
 	for _, s := range steps {
 		attempt, wasTried := c.backoffs[s.Volume]
-		setsCoding := s.Change != nil && s.Change.Next.Coding != nil
-		if !wasTried || !setsCoding {
+		if !wasTried || s.Change == nil || s.Change.Next.Coding == nil {
 			continue
 		}
 		switch s.Change.Next.Coding.Stage {
@@ -146,25 +141,14 @@ func (c *conversionState) noteOutcomes(steps []placement.Step, now time.Time) {
 	}
 }
 
-// updateSummary renews what the status shows of conversions, from a survey's view and its plan.
+// updateSummary counts the volumes kept as copies, kept in shards, and being converted. It also
+// forgets the backoffs of conversions that have succeeded or are long past.
 func (c *conversionState) updateSummary(
 	view placement.View, settings placement.CodeSettings, plan placement.ConversionPlan, now time.Time,
 ) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.summary = countForms(view)
-	c.summary.Short, c.summary.Why = plan.Short, plan.WhyShort
-	c.forgetFailuresLocked(view, settings, now)
-	c.stuck = cluster.ViewProblem{}
-	if plan.Stuck > 0 {
-		c.stuck = warnProblem(shardsStuck, "volumes with shards that have no place (%d): %s", plan.Stuck, plan.WhyStuck)
-		c.stuck = withFirstStep(c.stuck, "add a volume server, or bring one back, or make room on one")
-	}
-}
-
-// countForms counts the volumes that are kept as copies, kept in shards, and being converted.
-func countForms(view placement.View) cluster.ViewCoding {
-	summary := cluster.ViewCoding{Schemes: map[string]int{}}
+	summary := cluster.ViewCoding{Short: plan.Short, Why: plan.WhyShort, Schemes: map[string]int{}}
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
 		shown := viewVolume(view.Volumes[i])
@@ -174,6 +158,10 @@ func countForms(view placement.View) cluster.ViewCoding {
 			if e.Form == volume.FormShards { // an operator wants it in shards
 				summary.Waiting++
 			}
+			if a := c.backoffs[e.Volume]; a.why != "" && isFailureOutdated(&view.Volumes[i], settings) {
+				a.why = ""
+				c.backoffs[e.Volume] = a
+			}
 		case e.Coding.Stage == volume.CodingBegun: // on its way into shards
 			summary.Into = append(summary.Into, e.Volume)
 			summary.Plain.Add(shown)
@@ -181,33 +169,18 @@ func countForms(view placement.View) cluster.ViewCoding {
 			summary.Out = append(summary.Out, e.Volume)
 			summary.Coded.Add(shown)
 		default:
+			delete(c.backoffs, e.Volume)
 			summary.Coded.Add(shown)
 			summary.Schemes[fmt.Sprintf("%d+%d", e.Coding.Data, e.Coding.Parity)]++
 		}
 	}
-	return summary
-}
-
-// forgetFailuresLocked drops the backoffs that are long past, and those of volumes that are gone or in shards. A
-// failure that is no longer worth a report keeps its backoff, but loses its reason.
-func (c *conversionState) forgetFailuresLocked(view placement.View, settings placement.CodeSettings, now time.Time) {
-	for id, attempt := range c.backoffs {
-		vol := findVolume(view, id)
-		if vol == nil || attempt.expired(now) || isSettledInShards(vol.Entry) {
-			delete(c.backoffs, id)
-			continue
-		}
-		failedAndKeptAsCopies := attempt.why != "" && vol.Entry.Coding == nil
-		if failedAndKeptAsCopies && isFailureOutdated(vol, settings) {
-			attempt.why = ""
-			c.backoffs[id] = attempt
-		}
+	isObsolete := func(id volume.ID, a backoff) bool { return findVolume(view, id) == nil || a.expired(now) }
+	maps.DeleteFunc(c.backoffs, isObsolete)
+	c.summary, c.stuck = summary, cluster.ViewProblem{}
+	if plan.Stuck > 0 {
+		c.stuck = warnProblem(shardsStuck, "volumes with shards that have no place (%d): %s", plan.Stuck, plan.WhyStuck)
+		c.stuck = withFirstStep(c.stuck, "add a volume server, or bring one back, or make room on one")
 	}
-}
-
-// isSettledInShards reports whether a volume is in shards, and neither on its way into them nor out of them.
-func isSettledInShards(e *volume.Entry) bool {
-	return e.Coding != nil && e.Coding.Stage != volume.CodingBegun && e.Coding.Stage != volume.CodingPlain
 }
 
 // isFailureOutdated reports whether a failure to put vol into shards is no longer worth a report: an operator has
@@ -231,7 +204,7 @@ func (c *conversionState) status() (v cluster.ViewCoding, problems []cluster.Vie
 	defer c.mu.Unlock()
 	v = c.summary
 	for id, attempt := range c.backoffs {
-		if hasFailed := attempt.why != ""; hasFailed {
+		if attempt.why != "" {
 			p := warnProblem(codingFailed, "volume %d is kept as copies: %s", id, attempt.why)
 			p = withFirstStep(p, "if this does not pass by itself, remove that cause")
 			problems = append(problems, withCommand(p, "", "weedd code", id.String()))
@@ -255,14 +228,13 @@ func (t *term) whyNotConverted(view placement.View, id volume.ID) string {
 	t.conversions.mu.Lock()
 	last, tried := t.conversions.backoffs[id]
 	t.conversions.mu.Unlock()
-	hasFailed := tried && last.why != ""
 	untilRetry := time.Until(last.RetryAt()).Round(time.Second)
 	switch {
 	case !wanted:
 		return ""
 	case why != "":
 		return "it is not in shards: " + why
-	case hasFailed && untilRetry > 0:
+	case tried && last.why != "" && untilRetry > 0:
 		return fmt.Sprintf("it is not in shards: %s; the next attempt is in %v", last.why, untilRetry)
 	}
 	return "it will be converted to or from shards when other volumes are done"
@@ -347,11 +319,9 @@ func volumesToMark(cat *catalog.Catalog, op cluster.Code, adopted []cluster.Expl
 		return nil, fmt.Errorf("%w: name a volume or a collection", volume.ErrBadRequest)
 	}
 	if op.DryRun { // a dry run has adopted nothing, so those volumes are not in the catalog
-		toBeAdopted := map[volume.ID]bool{}
-		for _, x := range adopted {
-			toBeAdopted[x.Entry.Volume] = true
-		}
-		ids = slices.DeleteFunc(ids, func(id volume.ID) bool { return toBeAdopted[id] })
+		ids = slices.DeleteFunc(ids, func(id volume.ID) bool {
+			return slices.ContainsFunc(adopted, func(x cluster.Explanation) bool { return x.Entry.Volume == id })
+		})
 	}
 	return ids, nil
 }

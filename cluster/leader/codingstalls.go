@@ -37,9 +37,9 @@ type trackedConversion struct {
 	lastError    string          // the last that was seen since then
 }
 
-// update replaces the tracked conversions by those found, and notes which of them have made progress. One that
-// has no error also counts as progressing if a conversion on one of its nodes has advanced. A node works on one volume
-// at a time, so it may only be waiting for its turn.
+// update replaces the tracked conversions by those found. One has made progress if it shows a progress mark that
+// it has not shown before. One without an error also counts as advancing while another conversion on one of its
+// nodes does, because a node works on one volume at a time.
 func (cs *conversionMonitor) update(now time.Time, found []placement.Conversion) {
 	previous := map[volume.ID]*trackedConversion{}
 	for _, c := range cs.list {
@@ -53,31 +53,21 @@ func (cs *conversionMonitor) update(now time.Time, found []placement.Conversion)
 		if c == nil || c.Requested != latest.Requested {
 			c = &trackedConversion{seenMarks: map[string]bool{}, progressedAt: now}
 		}
-		if advanced := c.update(latest, now); advanced {
+		c.Conversion = latest
+		if advanced := c.noteMarks(latest.ProgressMarks); advanced {
+			c.progressedAt, c.lastError = now, ""
 			for _, n := range latest.Nodes {
 				busy[n] = true
 			}
 		}
+		c.lastError = cmp.Or(latest.Error, c.lastError)
 		cs.list = append(cs.list, c)
 	}
-	isBusy := func(n volume.NodeID) bool { return busy[n] }
 	for _, c := range cs.list {
-		if mayAwaitItsTurn := c.lastError == "" && slices.ContainsFunc(c.Nodes, isBusy); mayAwaitItsTurn {
-			c.progressedAt = now
+		if c.lastError == "" && slices.ContainsFunc(c.Nodes, func(n volume.NodeID) bool { return busy[n] }) {
+			c.progressedAt = now // it may be waiting for its turn
 		}
 	}
-}
-
-// update records the latest state of a conversion. It has advanced if it shows a progress mark that it has not shown
-// before. An error is kept until the next advance.
-func (c *trackedConversion) update(latest placement.Conversion, now time.Time) (advanced bool) {
-	c.Conversion = latest
-	advanced = c.noteMarks(latest.ProgressMarks)
-	if advanced {
-		c.progressedAt, c.lastError = now, ""
-	}
-	c.lastError = cmp.Or(latest.Error, c.lastError)
-	return advanced
 }
 
 // noteMarks remembers the marks, and reports whether one of them is new.

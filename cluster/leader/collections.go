@@ -25,7 +25,7 @@ const newCollectionsDivisor = 10
 // ones (volume.ErrBusy). limit is the maximum number, 0 for none. S3's collection is always
 // admitted, because no client can ask for it.
 func (n *collectionLimiter) admit(cat *catalog.Catalog, name string, limit int, now time.Time) error {
-	if isExempt := name == "" || volume.IsReserved(name); isExempt || limit == 0 {
+	if name == "" || limit == 0 || volume.IsReserved(name) {
 		return nil
 	}
 	existing := map[string]struct{}{}

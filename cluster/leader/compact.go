@@ -86,29 +86,21 @@ func (c *compaction) endedAt() time.Time {
 
 // inCooldown reports whether it is too soon to compact vol again.
 func (c *compaction) inCooldown(vol *placement.Volume, now time.Time) bool {
-	if c.mayRetryEarly(vol) {
+	mayRetryEarly := vol.Entry.State == volume.StateNoRoom // its disk is full
+	if c.hasFailed() {
+		// Most failures come from too little space for the new files. With much more garbage, those are smaller.
+		mayRetryEarly = vol.GarbageShare() >= c.garbage+garbageGrowthToRetry
+	}
+	if mayRetryEarly {
 		return now.Before(c.endedAt().Add(minCompactionBackoff))
 	}
 	return now.Before(c.retryAt)
 }
 
-// mayRetryEarly reports whether the pause before the next compaction of vol shrinks to minCompactionBackoff.
-func (c *compaction) mayRetryEarly(vol *placement.Volume) bool {
-	if c.hasFailed() {
-		// Most failures come from too little space for the new files. With much more garbage, those are smaller.
-		return vol.GarbageShare() >= c.garbage+garbageGrowthToRetry
-	}
-	return vol.Entry.State == volume.StateNoRoom // its disk is full
-}
-
 // mayMakeRoom reports whether the volume may be compacted now for a disk that is short of space. Only a
 // failure delays that, and only for a fraction of the usual backoff. c may be nil.
 func (c *compaction) mayMakeRoom(now time.Time) bool {
-	if !c.hasFailed() {
-		return true
-	}
-	shortPause := c.backoff / backoffDivisorForRoom
-	return now.Sub(c.endedAt()) >= shortPause
+	return !c.hasFailed() || !now.Before(c.endedAt().Add(c.backoff/backoffDivisorForRoom))
 }
 
 // compactionLoad counts the compactions under way during one survey, with those that it orders.
@@ -142,9 +134,8 @@ type manualCompaction struct {
 }
 
 // Compact compacts volumes, and returns when each has been compacted or tried without success. The error is
-// volume.ErrNoSpace if the new files of a volume did not fit.
-//
-// While another call is being served, Compact does nothing and returns nil. For the collection of S3 it fails instead.
+// volume.ErrNoSpace if the new files of a volume did not fit. While another call is being served, Compact does nothing
+// and returns nil; for the collection of S3 it fails instead.
 func (l *Leader) Compact(ctx context.Context, what cluster.Compact) error {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
@@ -245,28 +236,22 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 	primaryChanges, untriedRewrites := t.orderRewritesLocked(view, code, now, load)
 	if c.manual != nil {
 		untried := c.orderManualLocked(view, now, load)
-		if allWereTried := untried+untriedRewrites == 0; allWereTried {
+		if untried+untriedRewrites == 0 { // the operator gets an answer once these have ended
 			c.finishManualLocked(view, now)
 		}
 	}
 	shortages := placement.Shortages(view, t.opt.Placement, t.opt.GarbageThreshold)
 	t.room.noteSurvey(t.isRoomComing(shortages), now) // uploads wait instead of failing while room is coming
 	c.unhurried.Store(!c.isAwaitedLocked(view, shortages))
-	if t.compactsByItself() {
-		c.orderForRoomLocked(view, shortages, now, load)
-		c.orderForGarbageLocked(view, t.space.garbageRule(), now, load)
+	if !t.compactsByItself() {
+		return primaryChanges
 	}
-	return primaryChanges
-}
-
-// orderForRoomLocked orders the compactions that free room on the disks which are short of it.
-func (c *compactions) orderForRoomLocked(
-	view placement.View, shortages []placement.Shortage, now time.Time, load *compactionLoad,
-) {
 	for _, vol := range placement.CompactableForRoom(view, shortages) {
 		skipCooldown := c.runs[vol.Entry.Volume].mayMakeRoom(now)
 		c.tryOrder(vol, vol.Entry.InSync, now, skipCooldown, load)
 	}
+	c.orderForGarbageLocked(view, t.space.garbageRule(), now, load)
+	return primaryChanges
 }
 
 // checkRunsLocked brings the records of all compactions up to date, and adds those under way to load.
@@ -295,15 +280,11 @@ func (c *compactions) isAwaitedLocked(view placement.View, shortages []placement
 func (c *compactions) orderForGarbageLocked(
 	view placement.View, rule placement.GarbageRule, now time.Time, load *compactionLoad,
 ) {
-	thresholdOnFullDisk := rule.Threshold / 3
-	// The candidates are listed by that lower threshold, so being on a full disk is reason enough for each of them.
-	for _, vol := range placement.Compactable(view, thresholdOnFullDisk) {
+	for _, vol := range placement.Compactable(view, rule.Threshold/3) {
 		// A compaction would prevent the repair of damaged files from a node or directory that is down.
 		hasGarbage := rule.IsDue(&vol) && !placement.AwaitsGoodBytes(view, &vol)
-		isOnFullDisk := vol.Entry.State == volume.StateNoRoom
-		if hasGarbage || isOnFullDisk || vol.HasDeadDamage() {
-			// No copy on an older release can join until the damaged record is gone. So this compaction skips the
-			// cooldown, unless the last attempt has failed.
+		if vol.HasDeadDamage() || vol.Entry.State == volume.StateNoRoom || hasGarbage {
+			// No copy on an older release can join until the damaged record is gone.
 			urgent := vol.HasDeadDamage() && !c.runs[vol.Entry.Volume].hasFailed()
 			c.tryOrder(vol, vol.Entry.InSync, now, urgent, load)
 		}
@@ -395,42 +376,28 @@ func (c *compactions) checkLocked(run *compaction, vol *placement.Volume, now ti
 		}
 	}
 	e := vol.Entry
-	hasSucceeded := e.Compacted > run.order.Epoch // the entry records a compaction that is later than the order
 	// The last report of a primary that is gone says "compacting" for ever, so a report counts only in the same epoch.
-	sameEpoch := e.Epoch == run.order.Epoch
-	mayYetBegin := !run.begun && now.Sub(run.orderedAt) < orderTimeout
-	switch {
-	case hasSucceeded:
-		c.noteSuccessLocked(run, e, now)
+	switch sameEpoch := e.Epoch == run.order.Epoch; {
+	case e.Compacted > run.order.Epoch: // it has succeeded: the entry shows a compaction since the order
+		if run.isUnderWay() {
+			c.log.Info("volume compacted",
+				"volume", e.Volume, "epoch", e.Epoch, "generation", e.Generation, "before", run.sizeBefore)
+		}
+		run.order.Epoch = e.Compacted // so that this success is noted only once
+		run.orderedAt = time.Time{}   // no longer under way
+		run.retryAt, run.backoff = now.Add(compactionCooldown), 0
 	case !run.isUnderWay():
-		return run.isObsolete(now)
+		if run.hasFailed() { // the record outlasts the pause, so that the backoff grows if it fails again
+			return now.Sub(run.retryAt) > maxCompactionBackoff
+		}
+		return now.After(run.retryAt)
 	case sameEpoch && report.Compacting:
 		run.begun = true
-	case sameEpoch && mayYetBegin: // the primary still has time
+	case sameEpoch && !run.begun && now.Sub(run.orderedAt) < orderTimeout: // the primary may yet begin
 	default: // it was ignored, has failed, or was interrupted
 		c.noteUnfinishedLocked(run, e, &report, now)
 	}
 	return false
-}
-
-// isObsolete reports whether the record of a compaction that has ended can be forgotten. After a failure it outlasts
-// the pause, so that the backoff grows if the next attempt fails too.
-func (c *compaction) isObsolete(now time.Time) bool {
-	if c.hasFailed() {
-		return now.Sub(c.retryAt) > maxCompactionBackoff
-	}
-	return now.After(c.retryAt)
-}
-
-// noteSuccessLocked ends a compaction that the entry e shows as done, and starts the volume's cooldown.
-func (c *compactions) noteSuccessLocked(run *compaction, e *volume.Entry, now time.Time) {
-	if run.isUnderWay() {
-		c.log.Info("volume compacted",
-			"volume", e.Volume, "epoch", e.Epoch, "generation", e.Generation, "before", run.sizeBefore)
-	}
-	run.order.Epoch = e.Compacted // so that this success is noted only once
-	run.orderedAt = time.Time{}   // no longer under way
-	run.retryAt, run.backoff = now.Add(compactionCooldown), 0
 }
 
 // noteUnfinishedLocked ends a compaction that has not succeeded, and sets when it may be ordered again. It has
@@ -441,7 +408,7 @@ func (c *compactions) noteUnfinishedLocked(run *compaction, e *volume.Entry, rep
 	ignored := !run.begun && e.Version == run.version // it never began, although the entry has stayed the same
 	failed := gaveReason || ignored
 	run.orderedAt = time.Time{}
-	if wasInterruptedEarly := !failed && !run.begun; wasInterruptedEarly { // it may be ordered again at once
+	if !failed && !run.begun { // no work was wasted, so it may be ordered again at once
 		if c.manual != nil {
 			delete(c.manual.tried, e.Volume)
 		}
@@ -503,8 +470,7 @@ func (c *compactions) ordersFor(
 	for _, id := range slices.Sorted(maps.Keys(c.runs)) {
 		run := c.runs[id]
 		pending := now.Sub(run.orderedAt) < orderTimeout && !run.begun
-		wasJustSent := now.Sub(sentAt[id]) < orderRetryInterval
-		if run.primary == node && pending && !wasJustSent {
+		if run.primary == node && pending && now.Sub(sentAt[id]) >= orderRetryInterval {
 			out = append(out, run.order)
 			sentAt[id] = now
 		}

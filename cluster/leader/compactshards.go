@@ -39,29 +39,24 @@ func (t *term) orderRewritesLocked(
 	rewrites := t.possibleRewritesLocked(view, code)
 	c.noteDamageLocked(rewrites, now)
 	for _, r := range rewrites {
-		id := r.Volume.Entry.Volume
 		isRequested := c.manual.stillWants(r)
 		if isRequested {
 			untried++
 		}
-		switch isWanted := isRequested || c.isRewriteDueLocked(r, now); {
-		case !isWanted || c.runs[id].isUnderWay(): // there is nothing to order
-		case load.mustWaitForRoom(r): // a later survey tries again
-		case r.PrimaryStep != nil: // the primary must be one of the copies that get the new files
+		isWanted := isRequested || c.isRewriteDueLocked(r, now)
+		lacksRoomYet := r.AwaitsShards || r.RunsAlone && load.running > 0
+		if !isWanted || c.runs[r.Volume.Entry.Volume].isUnderWay() || lacksRoomYet {
+			continue
+		}
+		if r.PrimaryStep != nil { // the primary must be one of the copies that get the new files
 			steps = append(steps, *r.PrimaryStep)
-		default:
-			if ordered := c.tryOrderRewrite(r, now, load); ordered && isRequested {
-				c.manual.tried[id] = true
-			}
+			continue
+		}
+		if ordered := c.tryOrderRewrite(r, now, load); ordered && isRequested {
+			c.manual.tried[r.Volume.Entry.Volume] = true
 		}
 	}
 	return steps, untried
-}
-
-// mustWaitForRoom reports whether the rewrite r must wait for room that other work takes: for shards that are being
-// made, or for the compactions under way if it has to run alone.
-func (l *compactionLoad) mustWaitForRoom(r placement.Rewrite) bool {
-	return r.AwaitsShards || r.RunsAlone && l.running > 0
 }
 
 // possibleRewritesLocked lists the rewrites that could begin now.
@@ -92,11 +87,9 @@ func (c *compactions) noteDamageLocked(rewrites []placement.Rewrite, now time.Ti
 func (c *compactions) isRewriteDueLocked(r placement.Rewrite, now time.Time) bool {
 	id := r.Volume.Entry.Volume
 	isLongDamaged := r.Damaged && now.Sub(c.damagedSince[id]) >= rewriteDamagedAfter
-	// NeedsSpace means that the volume must leave its shards, and may lack the space to decode them first. A rewrite
-	// that may not fit either would only delay those that do.
-	makesSpace := r.NeedsSpace && !r.MayNotFit
-	hasReason := isLongDamaged || makesSpace || r.HasGarbage
-	return hasReason && !c.runs[id].rewriteInBackoff(r, now)
+	// NeedsSpace means that the volume must leave its shards, and may lack the space to decode them first.
+	makesSpace := r.NeedsSpace && !r.MayNotFit // attempts in vain would keep the volumes that fit from their turn
+	return (isLongDamaged || makesSpace || r.HasGarbage) && !c.runs[id].rewriteInBackoff(r, now)
 }
 
 // tryOrderRewrite orders r, unless the load forbids it.
@@ -132,40 +125,23 @@ func (m *manualCompaction) stillWants(r placement.Rewrite) bool {
 	return r.Damaged || r.Volume.GarbageShare() >= m.request.Share
 }
 
-// rewriteProblems reports what shards that are damaged beyond repair have caused: the volumes that need a rewrite, and
-// the files that are lost. view has the volumes to examine. adv gives the advice, by the state of the whole cluster.
-func (t *term) rewriteProblems(view placement.View, adv *adviser) []cluster.ViewProblem {
-	return append(t.damagedShardsProblems(view, adv), adv.lostFilesProblems(view.Volumes)...)
-}
-
-// damagedShardsProblems reports each volume of view that must be rewritten because its shards cannot be repaired.
-func (t *term) damagedShardsProblems(view placement.View, adv *adviser) (out []cluster.ViewProblem) {
-	// Only damage matters here, so the planner gets no rule for garbage, and a share of it that no volume reaches.
-	noGarbageRule, unreachableShare := placement.CodeSettings{}, math.Inf(1)
-	for _, r := range placement.PlanRewrites(view, t.opt.Placement, noGarbageRule, unreachableShare) {
+// rewriteProblems reports volumes with damaged shards, and the files that such damage has cost. Lost blobs of S3
+// are left to the leader of S3's metadata, which knows whether they matter.
+func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster.ViewProblem) {
+	noThreshold, noRequest := placement.CodeSettings{}, math.Inf(1) // so that garbage is no reason for a rewrite
+	for _, r := range placement.PlanRewrites(view, t.opt.Placement, noThreshold, noRequest) {
 		if r.Damaged {
 			out = append(out, adv.damagedShardsProblem(r, t.checkRewriteSupported()))
 		}
 	}
-	return out
-}
-
-// lostFilesProblems reports each of the volumes that has lost files to damaged shards. It leaves out those that the
-// check of S3's objects covers, since only that knows whether a lost blob is still needed.
-func (a *adviser) lostFilesProblems(volumes []placement.Volume) (out []cluster.ViewProblem) {
-	for _, vol := range volumes {
-		report := primaryReport(vol)
-		hasLostFiles := report != nil && report.Lost > 0
-		if hasLostFiles && !a.isLeftToMetadata(vol.Entry) {
-			p := a.lostFilesProblem(report, vol.Entry)
-			// A server that is down may still have the files, so the advice begins with starting it.
-			out = append(out, withDownServers(a.view, returnEndsLoss, p)...)
+	for _, vol := range view.Volumes {
+		if r := primaryReport(vol); r != nil && r.Lost > 0 && !adv.isLeftToMetadata(vol.Entry) {
+			out = append(out, withDownServers(adv.view, returnEndsLoss, adv.lostFilesProblem(r, vol.Entry))...)
 		}
 	}
 	return out
 }
 
-// primaryReport returns the report of the primary's copy of vol; nil if there is none.
 func primaryReport(vol placement.Volume) *volume.CopyReport {
 	primary, _, _ := vol.Entry.Holder(vol.Entry.Primary)
 	isPrimary := func(c placement.Copy) bool { return c.Node == primary.Node && c.Report.Copy == primary.Copy }
@@ -181,9 +157,7 @@ func primaryReport(vol placement.Volume) *volume.CopyReport {
 func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) cluster.ViewProblem {
 	p := errorProblem(shardsDamaged, "volume %d: its shards are damaged, and too few others are left to repair them; "+
 		"its readable files are to be written into ordinary copies", r.Volume.Entry.Volume)
-	primary := primaryReport(r.Volume)
-	lastAttemptFailed := primary != nil && !primary.Compacting && primary.Compaction != ""
-	switch {
+	switch primary := primaryReport(r.Volume); {
 	case refused != nil:
 		p.What += fmt.Sprintf(", which %v", refused)
 		return withFirstStep(p, "upgrade all masters")
@@ -193,7 +167,7 @@ func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) clust
 	case r.Waits != "":
 		p.What += ", but " + r.Waits
 		return withFirstStep(p, "start the nodes of the volume that are down, and make it writable if it is read-only")
-	case lastAttemptFailed:
+	case primary != nil && !primary.Compacting && primary.Compaction != "": // its last attempt has failed
 		p.What += "; the last attempt was " + primary.Compaction
 		return withFirstStep(p, "remove the cause of that failure; the leader tries again by itself")
 	}
@@ -224,9 +198,8 @@ const (
 		"and leave those out of the command"
 )
 
-// adviseOnLostFiles adds to p what to do about the files ids of the volume e, of which no good bytes are left. Ordinary
-// files are to be uploaded again, or deleted with weedd rm. Blobs may be deleted only by S3 (rule N7), so for those the
-// advice is about their objects.
+// adviseOnLostFiles adds to p what to do about the files ids of the volume e, of which no good bytes are left. Only S3
+// may delete its blobs (rule N7), so for those the advice is about their objects.
 func (a *adviser) adviseOnLostFiles(p cluster.ViewProblem, e *volume.Entry, ids []string) cluster.ViewProblem {
 	if a.isOfEarlierStore(e) {
 		p.Severity = cluster.SeverityInfo

@@ -29,11 +29,10 @@ func withDownServers(v *cluster.View, why string, problems ...cluster.ViewProble
 			down = append(down, a.address(n.ID))
 		}
 	}
-	if len(down) == 0 {
-		return problems
-	}
 	for i, p := range problems {
-		problems[i] = withStartFirst(p, strings.Join(down, " and "), why)
+		if len(down) > 0 {
+			problems[i] = withStartFirst(p, strings.Join(down, " and "), why)
+		}
 	}
 	return problems
 }

@@ -14,40 +14,33 @@ const (
 	masterOutdated problemType = "master-outdated"
 )
 
-// earlierMasterProblems reports each running master of another cluster that has no leader.
+// earlierMasterProblems reports each running master that belongs to another cluster, if that cluster has no leader.
+//
+// Until the present cluster has had a volume, the operator should return to that master's cluster: weedd takeover
+// brings back only the volumes, while the master also has the settings and the metadata of S3. Afterwards, the master
+// can only join with its state removed. A node that is also a volume server gets that advice only after weedd takeover,
+// which checks that the numbers of its volumes are not in use here.
 func earlierMasterProblems(cat *catalog.Catalog, members []cluster.Node) (problems []cluster.ViewProblem) {
 	for _, n := range members {
-		isRunningMaster := n.Alive && n.Roles&cluster.RoleMaster != 0
-		hasOtherClusterID := n.ClusterID != "" && n.ClusterID != cat.ClusterID()
-		if isRunningMaster && hasOtherClusterID && !cluster.HasLeader(members, n.ClusterID) {
-			problems = append(problems, adviseOnEarlierMaster(cat, n)...)
+		isOfOtherCluster := n.ClusterID != "" && n.ClusterID != cat.ClusterID()
+		if !isOfOtherCluster || !n.Alive || n.Roles&cluster.RoleMaster == 0 || cluster.HasLeader(members, n.ClusterID) {
+			continue
+		}
+		switch isTakenOver := slices.Contains(cat.Inherited().Clusters, n.ClusterID); {
+		case cat.Unused() && !isTakenOver:
+			p := errorProblem(masterSurvived, "this cluster is new, "+
+				"and master %s of the earlier cluster %s may still have the settings and the metadata of S3",
+				n.MasterHTTP, n.ClusterID)
+			problems = append(problems, withFirstStep(p,
+				`do not run weedd takeover; follow "A master has survived" in EMERGENCIES.md`))
+		case isTakenOver || n.Roles&cluster.RoleVolume == 0:
+			p := warnProblem(masterOutdated, "master %s cannot join, because it belongs to the earlier cluster %s",
+				n.MasterHTTP, n.ClusterID)
+			problems = append(problems, withFirstStep(p, "if that cluster is given up, stop weedd there, "+
+				"move raft and cluster-id out of its data directory, and start it"))
 		}
 	}
 	return problems
-}
-
-// adviseOnEarlierMaster returns the problem of n, a master of an earlier cluster. It returns none yet for a node that
-// is a volume server too, if the present cluster has had volumes and has not taken over the earlier one.
-//
-// While the present cluster has never had a volume, the operator should return to the earlier one. Its master still has
-// the settings and the metadata of S3, which weedd takeover does not bring back. Later the master can only join with
-// its state removed.
-func adviseOnEarlierMaster(cat *catalog.Catalog, n cluster.Node) []cluster.ViewProblem {
-	isTakenOver := slices.Contains(cat.Inherited().Clusters, n.ClusterID)
-	if cat.Unused() && !isTakenOver {
-		p := errorProblem(masterSurvived, "this cluster is new, "+
-			"and master %s of the earlier cluster %s may still have the settings and the metadata of S3",
-			n.MasterHTTP, n.ClusterID)
-		return []cluster.ViewProblem{withFirstStep(p,
-			`do not run weedd takeover; follow "A master has survived" in EMERGENCIES.md`)}
-	}
-	if isVolumeServer := n.Roles&cluster.RoleVolume != 0; isVolumeServer && !isTakenOver {
-		return nil // weedd takeover must first check that the numbers of its volumes are not in use here
-	}
-	p := warnProblem(masterOutdated, "master %s cannot join, because it belongs to the earlier cluster %s",
-		n.MasterHTTP, n.ClusterID)
-	return []cluster.ViewProblem{withFirstStep(p, "if that cluster is given up, stop weedd there, "+
-		"move raft and cluster-id out of its data directory, and start it")}
 }
 
 const secondCluster problemType = "second-cluster"

@@ -18,10 +18,8 @@ const leaseValidity = 300 * time.Millisecond
 const unreportedTimeout = 700 * time.Millisecond
 
 // Entry returns the entry of a volume. For a foreign volume, which the catalog lacks, the entry is made from the volume
-// servers' reports; see volume.Entry.Foreign.
-//
-// The error is volume.ErrNoVolume if there is no such volume. It is volume.ErrUnreported if the volume may be on a node
-// that has not reported yet, or waits for a takeover.
+// servers' reports; see volume.Entry.Foreign. The error is volume.ErrNoVolume if there is no such volume. It is
+// volume.ErrUnreported if the volume may be on a node that has not reported yet, or waits for a takeover.
 func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
@@ -37,10 +35,10 @@ func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 		}
 		e, certain = t.lookupEntry(id)
 	}
-	if found := e.Volume != 0; found {
+	switch {
+	case e.Volume != 0:
 		return e, nil
-	}
-	if certain || len(whyItMayExist) == 0 {
+	case certain || len(whyItMayExist) == 0:
 		return e, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, id)
 	}
 	return e, fmt.Errorf("%w: volume %d may exist: %s", volume.ErrUnreported, id, strings.Join(whyItMayExist, ", "))
@@ -55,8 +53,7 @@ func (t *term) awaitReports(ctx context.Context, id volume.ID) (unreported []str
 		observed := t.observed.Wait()
 		cat, _ := t.opt.Log.Catalog()
 		unreported = t.topo.Unreported(cat, time.Now())
-		e, certain := t.lookupEntry(id)
-		if isKnown := e.Volume != 0 || certain; isKnown || len(unreported) == 0 {
+		if e, certain := t.lookupEntry(id); e.Volume != 0 || certain || len(unreported) == 0 {
 			return unreported
 		}
 		select {
@@ -82,9 +79,5 @@ func (t *term) lookupEntry(id volume.ID) (e volume.Entry, certain bool) {
 		return volume.Entry{}, true
 	}
 	e, isForeign := t.topo.Foreign(id)
-	if !isForeign {
-		return e, false
-	}
-	isOnlyLeader := time.Since(t.opt.LastLedAt()) < leaseValidity // so no other leader can have adopted the volume
-	return e, isOnlyLeader
+	return e, isForeign && time.Since(t.opt.LastLedAt()) < leaseValidity // so no other leader can have adopted it
 }

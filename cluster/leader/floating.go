@@ -33,7 +33,7 @@ func (m *floatingMonitor) update(members []cluster.Node, now time.Time) {
 	since := map[string]time.Time{}
 	addresses := cluster.FloatingAddresses(members)
 	for _, f := range addresses {
-		if hasRival := len(addresses) > 1; hasRival || len(f.Holders) != 1 {
+		if len(f.Holders) != 1 || len(addresses) > 1 {
 			since[f.Address] = cmp.Or(m.wrongSince[f.Address], now)
 		}
 	}
@@ -46,9 +46,8 @@ func (m *floatingMonitor) problems(addresses []cluster.ViewFloating, now time.Ti
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, f := range addresses {
-		wrongSince := cmp.Or(m.wrongSince[f.Address], now)
 		switch {
-		case now.Sub(wrongSince) < floatingMoveTime: // keepalived may still be moving it
+		case now.Sub(cmp.Or(m.wrongSince[f.Address], now)) < floatingMoveTime: // keepalived may still be moving it
 		case len(addresses) > 1: // all use one virtual router in VRRP, keepalived's protocol, so they conflict
 			p := warnProblem(floatingDiffers,
 				"the masters have different floating addresses, %s and %s: connections to both may break",

@@ -113,24 +113,19 @@ func (a *adopter) splitForeign(ids []volume.ID, undo bool) (foreign, rest []volu
 	all := a.foreignByID(cat)
 	var refused []error
 	for _, id := range ids {
-		switch f, isForeign := all[id]; {
+		f, isForeign := all[id]
+		// A mark is no obstacle, since undo removes it.
+		adoptable := func(c placement.Copy) bool { return c.Report.Marked || c.Report.Adoptable }
+		switch {
 		case !isForeign:
 			rest = append(rest, id)
-		case undo && !a.canAdoptUnmarked(f):
+		case undo && (a.opt.Placement.NoAdopt || f.Refused || !slices.ContainsFunc(f.Copies, adoptable)):
 			refused = append(refused, fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, id, f.Why))
 		default:
 			foreign = append(foreign, id)
 		}
 	}
 	return foreign, rest, errors.Join(refused...)
-}
-
-// canAdoptUnmarked reports whether f could be adopted once SeaweedFS's read-only mark is removed from its copies.
-func (a *adopter) canAdoptUnmarked(f placement.NotAdopted) bool {
-	if a.opt.Placement.NoAdopt || f.Refused {
-		return false
-	}
-	return slices.ContainsFunc(f.Copies, func(c placement.Copy) bool { return c.Report.Marked || c.Report.Adoptable })
 }
 
 // explainForeignReadOnly reports how far the change of a foreign volume to read-only or writable has

@@ -19,8 +19,7 @@ func foreignShardProblems(
 ) (out []cluster.ViewProblem) {
 	volumes := map[volume.ID][]placement.Stray{}
 	for _, s := range strays {
-		hasForeignShards := s.Report.IsForeign() && s.Report.Shards.Data > 0
-		if hasForeignShards && !s.Deleted {
+		if s.Report.IsForeign() && !s.Deleted && s.Report.Shards.Data > 0 {
 			volumes[s.Report.Volume] = append(volumes[s.Report.Volume], s)
 		}
 	}
@@ -31,11 +30,10 @@ func foreignShardProblems(
 }
 
 // foreignVolumeShardProblems reports what is wrong with the shards of one foreign volume: some are missing,
-// some are of another encoding than the first node's, or the nodes differ in which files are deleted. nodes has a
-// report for each node with shards of the volume.
+// some are of another encoding than the first node's, or the nodes differ in which files are deleted.
 func foreignVolumeShardProblems(
 	id volume.ID, nodes []placement.Stray, alive map[volume.NodeID]bool, settings placement.Settings,
-) []cluster.ViewProblem {
+) (out []cluster.ViewProblem) {
 	encoding := nodes[0].Report.Shards
 	var available uint32 // a bit for each shard
 	var withOtherEncoding []volume.NodeID
@@ -50,7 +48,24 @@ func foreignVolumeShardProblems(
 			withOtherEncoding = append(withOtherEncoding, n.Node)
 		}
 	}
-	out := missingForeignShardProblems(id, encoding, available, settings)
+	missing := encoding.All() &^ available
+	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)",
+		id, bits.OnesCount32(missing), encoding.Data+encoding.Parity, volume.ShardNumbers(missing))
+	switch {
+	case !encoding.Enough(available):
+		out = append(out, errorProblem(foreignShardsLost,
+			"%s: its files cannot be read until %d shards are available; bring back the disks that had them",
+			what, encoding.Data))
+	case missing != 0:
+		next := fmt.Sprintf("unless the missing shards return within %v, the volume is adopted and gets copies; "+
+			"weedd code %d does that immediately", settings.RepairAfter, id)
+		if settings.NoAdopt {
+			next = "bring back the disks that had them, or set master.adopt = true so that the volume gets copies"
+		}
+		out = append(out, warnProblem(foreignShardsMissing,
+			"%s: its files are read from the other shards, and it can survive the loss of %d more; %s",
+			what, bits.OnesCount32(available)-encoding.Data, next))
+	}
 	if len(withOtherEncoding) > 0 {
 		p := errorProblem(foreignShardsMixed,
 			"volume %d: the shards on %v come from a different encoding than those on node %s, "+
@@ -63,30 +78,4 @@ func foreignVolumeShardProblems(
 			"and not all of its nodes know yet which files are deleted; do not give their disks back to SeaweedFS", id))
 	}
 	return out
-}
-
-// missingForeignShardProblems reports the shards that a foreign volume lacks: as an error if too few are left to read
-// its files, and otherwise as a warning. available has a bit for each shard that is there.
-func missingForeignShardProblems(
-	id volume.ID, encoding volume.Shards, available uint32, settings placement.Settings,
-) []cluster.ViewProblem {
-	missing := encoding.All() &^ available
-	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)",
-		id, bits.OnesCount32(missing), encoding.Data+encoding.Parity, volume.ShardNumbers(missing))
-	if !encoding.Enough(available) {
-		return []cluster.ViewProblem{errorProblem(foreignShardsLost,
-			"%s: its files cannot be read until %d shards are available; bring back the disks that had them",
-			what, encoding.Data)}
-	}
-	if missing == 0 {
-		return nil
-	}
-	next := fmt.Sprintf("unless the missing shards return within %v, the volume is adopted and gets copies; "+
-		"weedd code %d does that immediately", settings.RepairAfter, id)
-	if settings.NoAdopt {
-		next = "bring back the disks that had them, or set master.adopt = true so that the volume gets copies"
-	}
-	spare := bits.OnesCount32(available) - encoding.Data
-	return []cluster.ViewProblem{warnProblem(foreignShardsMissing,
-		"%s: its files are read from the other shards, and it can survive the loss of %d more; %s", what, spare, next)}
 }

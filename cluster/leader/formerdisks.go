@@ -23,38 +23,31 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 		return nil
 	}
 	v.Disks = new(*v.Disks) // other views may share it
-	// What the store lacks is not known until its nodes have reported.
-	if v.AwaitsReports() {
+	if v.AwaitsReports() {  // what the store lacks is not known yet
 		v.Disks.Former = nil
 		replaceGivingUp(others, "wait: it is not known yet whether a disk that was replaced or removed has this data")
 		return nil
 	}
 	a.adviseOnCopiesOfShards(others)
 	v.Disks.Former = a.neededCopies(v.Disks.Former)
-	withholdOutdatedCopies(v.Disks, others)
-	for _, d := range v.Disks.Disks {
-		neededHere := countWhere(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path == d.Path })
-		if neededHere == 0 {
-			continue
-		}
-		p := errorProblem(diskNeeded,
-			"%s was replaced or removed, but has data of %s that no disk of the store has",
-			d.Path, volume.Count(neededHere, "volume"))
-		problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk rescue", d.Path))
-		replaceGivingUp(others, "first rescue the data on "+d.Path)
-	}
-	return problems
-}
-
-// withholdOutdatedCopies takes the outdated copies out of disks.Former while a disk is faulty, and says so in the
-// advice of problems. Rescuing an outdated copy is final, and the faulty disk may have a newer one.
-func withholdOutdatedCopies(disks *cluster.HostDisks, problems []cluster.ViewProblem) {
 	isOutdated := func(c cluster.FormerCopy) bool { return c.Outdated }
-	if len(disks.Faulty()) > 0 && slices.ContainsFunc(disks.Former, isOutdated) {
-		disks.Former = slices.DeleteFunc(disks.Former, isOutdated)
-		replaceGivingUp(problems,
+	if len(v.Disks.Faulty()) > 0 && slices.ContainsFunc(v.Disks.Former, isOutdated) {
+		// Rescuing an outdated copy is final, and a faulty disk may have a newer one.
+		v.Disks.Former = slices.DeleteFunc(v.Disks.Former, isOutdated)
+		replaceGivingUp(others,
 			"first bring back or replace each faulty disk; an outdated copy on a former disk is offered after that")
 	}
+	for _, d := range v.Disks.Disks {
+		neededHere := countWhere(v.Disks.Former, func(c cluster.FormerCopy) bool { return c.Path == d.Path })
+		if neededHere > 0 {
+			p := errorProblem(diskNeeded,
+				"%s was replaced or removed, but has data of %s that no disk of the store has",
+				d.Path, volume.Count(neededHere, "volume"))
+			problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk rescue", d.Path))
+			replaceGivingUp(others, "first rescue the data on "+d.Path)
+		}
+	}
+	return problems
 }
 
 // adviseOnCopiesOfShards puts a step before the advice to give up data, for each former disk that has a whole copy of
@@ -62,20 +55,16 @@ func withholdOutdatedCopies(disks *cluster.HostDisks, problems []cluster.ViewPro
 func (a *adviser) adviseOnCopiesOfShards(problems []cluster.ViewProblem) {
 	advisedDisks := map[string]bool{}
 	for _, c := range a.view.Disks.Former {
-		isWhole := c.Shards.Data <= 0
-		if isWhole && !advisedDisks[c.Path] && a.isUnreadableInShards(c.Volume) {
-			advisedDisks[c.Path] = true
-			precedeGivingUp(problems, fmt.Sprintf(
-				"keep %s: it has files from before their volumes went into shards; no rescue takes those files, but %s",
-				c.Path, howToExport(cluster.HostDisk{Path: c.Path})))
+		vol := findVolume(a.observed, c.Volume)
+		isWholeCopyOfShards := vol != nil && vol.Entry.Coding != nil && c.Shards.Data <= 0
+		if !isWholeCopyOfShards || advisedDisks[c.Path] || !a.alive.show(vol).IsUnreadable() {
+			continue
 		}
+		advisedDisks[c.Path] = true
+		precedeGivingUp(problems, fmt.Sprintf(
+			"keep %s: it has files from before their volumes went into shards; no rescue takes those files, but %s",
+			c.Path, howToExport(cluster.HostDisk{Path: c.Path})))
 	}
-}
-
-func (a *adviser) isUnreadableInShards(id volume.ID) bool {
-	vol := findVolume(a.observed, id)
-	isInShards := vol != nil && vol.Entry.Coding != nil
-	return isInShards && a.alive.show(vol).IsUnreadable()
 }
 
 // precedeGivingUp puts a step before all advice to forget a volume, or to go on with a copy that lacks data.
@@ -106,14 +95,14 @@ func givesUpCopies(p cluster.ViewProblem) bool {
 // each have writes that the other lacks. The first step gives the writes on the disk in use a second copy. The second
 // step tries d in its place.
 func adviseOnDuplicate(problems []cluster.ViewProblem, d cluster.HostDisk) {
-	const rebuild = "bring back or replace each faulty disk, and wait until the other volumes are rebuilt"
-	tryOther := fmt.Sprintf(
-		"%s may have this data, since it is the original or a clone of %s; unless you have tried it, "+
-			"stop weedd, unmount %s, start weedd, and see the status again", d.Path, d.Duplicates, d.Duplicates)
+	steps := []string{
+		"bring back or replace each faulty disk, and wait until the other volumes are rebuilt",
+		fmt.Sprintf("%s may have this data, since it is the original or a clone of %s; unless you have tried it, "+
+			"stop weedd, unmount %s, start weedd, and see the status again", d.Path, d.Duplicates, d.Duplicates),
+	}
 	for i, p := range problems {
 		if givesUpCopies(p) || isOfType(p, objectsLost) {
-			steps := strings.Join([]string{rebuild, tryOther, p.First}, cluster.Then)
-			problems[i].First = strings.TrimSuffix(steps, cluster.Then) // p.First may be empty
+			problems[i].First = strings.TrimSuffix(strings.Join(append(steps, p.First), cluster.Then), cluster.Then)
 		}
 	}
 }
@@ -133,12 +122,14 @@ func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.Fo
 			take(c)
 		}
 		vol := findVolume(a.observed, c.Volume)
-		if vol == nil || !canBeRescuedInto(c, vol.Entry) { // an unknown volume ends here, like a deleted one
+		if vol == nil || vol.Entry.Spec.Collection != c.Collection || vol.Entry.Restoring != nil {
 			continue
 		}
 		isServedInSync := a.isServedInSync(vol)
 		c.Outdated = !isServedInSync && !a.isInSync(reportOf(c))
-		if c.Outdated && a.hasBetterSource(c, vol.Entry, needed) {
+		_, mayRegainInSync := a.firstExpectedBack(vol.Entry.InSync)
+		hasBetter := mayRegainInSync || (c.Shards.Data == 0 && hasWholeCopy(needed, c.Volume))
+		if c.Outdated && hasBetter {
 			continue
 		}
 		rivals := a.rivalsOfFormer(c, vol.Entry, isServedInSync, present[c.Volume])
@@ -147,21 +138,6 @@ func (a *adviser) neededCopies(former []cluster.FormerCopy) (needed []cluster.Fo
 		}
 	}
 	return needed
-}
-
-// canBeRescuedInto reports whether c is of the same collection as the volume e, and no restore is filling e.
-func canBeRescuedInto(c cluster.FormerCopy, e *volume.Entry) bool {
-	return e.Spec.Collection == c.Collection && e.Restoring == nil
-}
-
-// hasBetterSource reports whether the volume e can get its data from a better copy than the outdated c. That is a copy
-// in sync on a node that is expected back. If c is whole, it may also be a whole copy that was taken before.
-func (a *adviser) hasBetterSource(c cluster.FormerCopy, e *volume.Entry, taken []cluster.FormerCopy) bool {
-	if _, mayReturn := a.firstExpectedBack(e.InSync); mayReturn {
-		return true
-	}
-	isWhole := c.Shards.Data == 0
-	return isWhole && hasWholeCopy(taken, c.Volume)
 }
 
 // betterCopyFirst puts the copies in sync first, and then the newest.
@@ -209,12 +185,11 @@ func hasWholeCopy(copies []cluster.FormerCopy, id volume.ID) bool {
 func (a *adviser) rivalsOfFormer(
 	c cluster.FormerCopy, e *volume.Entry, isServedInSync bool, present []*volume.CopyReport,
 ) []*volume.CopyReport {
-	isLastInSync := !isServedInSync && !c.Outdated
-	if isLastInSync && e.Coding == nil {
-		mayLackWrites := func(r *volume.CopyReport) bool { return !a.isInSync(r) && r.Epoch <= e.Epoch }
-		return slices.DeleteFunc(slices.Clone(present), mayLackWrites)
+	if isServedInSync || c.Outdated || e.Coding != nil {
+		return present
 	}
-	return present
+	mayLackWrites := func(r *volume.CopyReport) bool { return !a.isInSync(r) && r.Epoch <= e.Epoch }
+	return slices.DeleteFunc(slices.Clone(present), mayLackWrites)
 }
 
 // presentCopies returns the copies on the nodes that are up, whether the entries name them or not.
@@ -236,45 +211,32 @@ func (a *adviser) presentCopies() map[volume.ID][]*volume.CopyReport {
 	return present
 }
 
-// addsData reports whether the former copy c has something that the present copies of its volume e lack. It has not if
-// one of them has all of c, or if they have enough shards to read the volume. Otherwise a whole c adds data unless a
-// present copy is in sync (isServedInSync), and a c in shards does if it has a usable shard that they lack.
+// addsData reports whether the former copy c has something that the present copies of its volume e lack. isServedInSync
+// says that one of them is in sync.
 func addsData(c cluster.FormerCopy, e *volume.Entry, isServedInSync bool, present []*volume.CopyReport) bool {
-	if !isServedInSync { // an interrupted rescue must be repeated, so the copy that it has brought does not count
-		isUnfinished := func(r *volume.CopyReport) bool { return isHalfRescued(c, e, r) }
-		present = slices.DeleteFunc(slices.Clone(present), isUnfinished)
-	}
-	hasAllOfIt := func(r *volume.CopyReport) bool { return r.Copy == c.Copy || isWholeAndAsNew(r, c) }
-	if slices.ContainsFunc(present, hasAllOfIt) {
-		return false
-	}
 	encoding := currentEncoding(c, e)
-	presentShards := shardsAmong(present, encoding)
-	if hasEnoughShards := encoding.Data > 0 && bits.OnesCount32(presentShards) >= encoding.Data; hasEnoughShards {
+	var presentShards uint32
+	for _, r := range present {
+		if !isServedInSync && isHalfRescued(c, e, r) { // an interrupted rescue must be repeated
+			continue
+		}
+		if r.Copy == c.Copy || isWholeAndAsNew(r, c) {
+			return false
+		}
+		if r.Shards.End == encoding.End { // encodings are told apart by the length of the prefix that they cover
+			presentShards |= r.Shards.Here
+		}
+	}
+	areShardsEnough := encoding.Data > 0 && bits.OnesCount32(presentShards) >= encoding.Data
+	if areShardsEnough {
 		return false
 	}
 	if isWhole := c.Shards.Data == 0; isWhole {
 		return !isServedInSync
 	}
-	hasMissingShard := c.Shards.Here&^presentShards != 0
-	return hasMissingShard && hasCurrentShards(c, e, encoding)
-}
-
-// shardsAmong returns a bit for each shard of the encoding that one of the copies has.
-func shardsAmong(copies []*volume.CopyReport, encoding volume.Shards) (shards uint32) {
-	for _, r := range copies {
-		if r.Shards.End == encoding.End { // encodings are told apart by the length of the prefix that they cover
-			shards |= r.Shards.Here
-		}
-	}
-	return shards
-}
-
-// hasCurrentShards reports whether the shards of c belong to encoding, the one that the volume e uses now.
-func hasCurrentShards(c cluster.FormerCopy, e *volume.Entry, encoding volume.Shards) bool {
 	mayBeInShards := e.Coding != nil || e.Unsure
-	missedCompaction := c.Generation < e.Generation
-	return mayBeInShards && !missedCompaction && c.Shards.End == encoding.End
+	hasCurrentShards := mayBeInShards && c.Generation >= e.Generation && c.Shards.End == encoding.End
+	return hasCurrentShards && c.Shards.Here&^presentShards != 0
 }
 
 // currentEncoding returns how the volume e is split into shards. If e is unsure or not in shards, it returns the
@@ -287,12 +249,11 @@ func currentEncoding(c cluster.FormerCopy, e *volume.Entry) volume.Shards {
 }
 
 // isHalfRescued reports whether an interrupted rescue has brought the whole former copy c to a node, as r, but has not
-// put it into use. The caller has found that the volume e has no copy that is certainly in sync.
+// put it into use.
 func isHalfRescued(c cluster.FormerCopy, e *volume.Entry, r *volume.CopyReport) bool {
-	hasArrived := r.Copy == c.Copy && r.State == volume.CopyHealthy
-	isWhole := c.Shards.Data == 0
+	isThisWholeCopy := r.Copy == c.Copy && r.State == volume.CopyHealthy && c.Shards.Data == 0
 	recoveryWillUseIt := e.Unsure && !c.Outdated
-	return hasArrived && isWhole && !recoveryWillUseIt
+	return isThisWholeCopy && !recoveryWillUseIt
 }
 
 // isWholeAndAsNew reports whether the present copy r is whole, and at least as new as the former copy c.

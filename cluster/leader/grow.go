@@ -78,13 +78,10 @@ type growResult struct {
 	err error
 }
 
-// Grow creates volumes, and returns their entries once they are open.
-//
-// A request with a Count gets that many. It begins only if all of them fit, and stops when a holder fails or ctx ends.
-// A request without a Count needs one open volume, and may get one that exists already. It gets none if its collection
-// is deleted meanwhile.
-//
-// Errors are volume.ErrUnsatisfiable and volume.ErrNoSpace, which say what is missing, and volume.ErrUnavailable.
+// Grow creates volumes, and returns their entries once they are open. A request with a Count begins only if that many
+// fit, and stops when a holder fails or ctx ends. A request without a Count needs one open volume, and may get one that
+// exists already, or none if its collection is deleted meanwhile. Errors are volume.ErrUnsatisfiable and
+// volume.ErrNoSpace, which say what is missing, and volume.ErrUnavailable.
 func (l *Leader) Grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
@@ -128,10 +125,9 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 			err = fmt.Errorf("grow volumes: %w: some were deleted meanwhile", volume.ErrUnavailable)
 		}
 		if err != nil {
-			created, _ := t.volumesCreatedFor(req)
-			goesOnAtNextLeader := errors.Is(err, volume.ErrNotLeader)
-			if len(created) > 0 && !goesOnAtNextLeader {
-				err = fmt.Errorf("%w; stopped after creating %d of %d", err, len(created), req.Count)
+			// After a change of leader the request may go on, so it has not stopped.
+			if es, _ := t.volumesCreatedFor(req); len(es) > 0 && !errors.Is(err, volume.ErrNotLeader) {
+				err = fmt.Errorf("%w; stopped after creating %d of %d", err, len(es), req.Count)
 			}
 			return nil, err
 		}
@@ -157,8 +153,7 @@ func (t *term) growOnce(ctx context.Context, g pendingGrow) ([]*volume.Entry, er
 			t.shortages.end(place{g.Spec, g.ThreeCopies})
 			return t.awaitOpen(ctx, g.GrowRequest, ids)
 		}
-		ranOutOfTime := ctx.Err() != nil && errors.Is(err, ctx.Err())
-		if ranOutOfTime && previousErr != nil { // the earlier error says why the request had to wait
+		if previousErr != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) { // the earlier error has the reason
 			return nil, previousErr
 		}
 		previousErr = err
@@ -221,8 +216,10 @@ func (t *term) submitGrow(ctx context.Context, req pendingGrow) ([]volume.ID, er
 	}
 }
 
-// serveGrow returns the volumes for one request, and creates them if need be. A request with a Count gets its next
-// batch. Any other comes from an upload, which is content with one volume. Only the round loop calls it.
+// serveGrow returns the volumes for one request, in the round loop. A request with a Count gets its next batch. Any
+// other is content with volumes that are writable or being created. If there are none, serveGrow creates one, unless
+// new volumes of that spec have just failed. If no node has room, the error tells the caller whether to wait: empty
+// volumes are being deleted to free slots, or space is about to be reclaimed.
 func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error) {
 	t.growLock <- struct{}{}
 	defer func() { <-t.growLock }()
@@ -237,13 +234,6 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	if req.Count > 0 {
 		return t.growNextBatch(view, req)
 	}
-	return t.volumesForUpload(view, req)
-}
-
-// volumesForUpload returns volumes that are writable or being created. If there are none, it creates one, unless new
-// volumes of that spec have just failed. If no node has room, the error tells the caller whether to wait: empty volumes
-// are being deleted to free slots, or space is about to be reclaimed. The caller holds growLock.
-func (t *term) volumesForUpload(view placement.View, req GrowRequest) ([]volume.ID, error) {
 	someNodeLags := false
 	if req.TwoCopies { // a node that has just failed to keep up would drop out of a new volume too, so it is left out
 		view, someNodeLags = placement.WithoutLagging(view, req)
@@ -339,9 +329,7 @@ func newVolumeOn(nodes []volume.NodeID, spec volume.Spec) catalog.NewVolume {
 // creates. So any leader can find in the catalog which volumes the request already has. The ids are as random
 // as the token.
 func copyIDForToken(token uint64, i int) volume.CopyID {
-	seed := binary.BigEndian.AppendUint64(nil, token)
-	seed = binary.BigEndian.AppendUint64(seed, uint64(i))
-	sum := sha256.Sum256(seed)
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, token), uint64(i)))
 	return volume.CopyID(binary.BigEndian.Uint64(sum[:]))
 }
 
@@ -349,11 +337,10 @@ func copyIDForToken(token uint64, i int) volume.CopyID {
 // them by their first copies, whose ids are derived from the request's token. unusedIDs are the derived ids that are
 // left for the volumes still to create.
 func (t *term) volumesCreatedFor(req GrowRequest) (created []*volume.Entry, unusedIDs []volume.CopyID) {
-	var derivedIDs []volume.CopyID
 	isUnused := map[volume.CopyID]bool{}
 	for i := range min(req.Count, maxGrowCount) {
 		id := copyIDForToken(req.Token, i)
-		derivedIDs = append(derivedIDs, id)
+		unusedIDs = append(unusedIDs, id)
 		isUnused[id] = true
 	}
 	cat, _ := t.opt.Log.Catalog()
@@ -361,16 +348,11 @@ func (t *term) volumesCreatedFor(req GrowRequest) (created []*volume.Entry, unus
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
 			if isUnused[h.Copy] {
 				created = append(created, e)
-				delete(isUnused, h.Copy)
+				isUnused[h.Copy] = false
 			}
 		}
 	}
-	for _, id := range derivedIDs {
-		if isUnused[id] {
-			unusedIDs = append(unusedIDs, id)
-		}
-	}
-	return created, unusedIDs
+	return created, slices.DeleteFunc(unusedIDs, func(id volume.CopyID) bool { return !isUnused[id] })
 }
 
 // growNextBatch serves a request with a Count, and returns all volumes that it has so far. If more are needed
@@ -403,17 +385,23 @@ func (t *term) growNextBatch(view placement.View, req GrowRequest) ([]volume.ID,
 func (t *term) awaitOpen(ctx context.Context, req GrowRequest, ids []volume.ID) ([]*volume.Entry, error) {
 	for {
 		cat, changed := t.opt.Log.Catalog()
-		open, pending := findOpen(cat, ids)
-		abandoned := len(ids) - len(open) - pending
-		switch allAreSettled := pending == 0; {
-		case allAreSettled && req.Count > 0 && abandoned > 0:
+		var open []*volume.Entry
+		pending := 0
+		for _, id := range ids {
+			switch e, ok := cat.Volume(id); {
+			case ok && e.State == volume.StateNew:
+				pending++
+			case ok:
+				open = append(open, e)
+			}
+		}
+		switch {
+		case pending == 0 && req.Count > 0 && len(open) < len(ids):
 			return nil, fmt.Errorf(
 				"grow volumes: %w: %d of %d were abandoned because a holder could not create its copy",
-				volume.ErrUnavailable, abandoned, req.Count)
-		case allAreSettled:
-			return open, nil
-		case req.WantsAny() && len(open) > 0:
-			return open, nil
+				volume.ErrUnavailable, len(ids)-len(open), req.Count)
+		case pending == 0, req.WantsAny() && len(open) > 0:
+			return slices.Clip(open), nil
 		}
 		select {
 		case <-changed:
@@ -424,21 +412,6 @@ func (t *term) awaitOpen(ctx context.Context, req GrowRequest, ids []volume.ID) 
 				volume.ErrUnavailable, pending, len(ids), ctx.Err())
 		}
 	}
-}
-
-// findOpen returns the entries of those new volumes that have opened, and counts those that are still being created.
-// The rest were abandoned.
-func findOpen(cat *catalog.Catalog, ids []volume.ID) (open []*volume.Entry, pending int) {
-	for _, id := range ids {
-		switch e, exists := cat.Volume(id); {
-		case !exists:
-		case e.State == volume.StateNew:
-			pending++
-		default:
-			open = append(open, e)
-		}
-	}
-	return slices.Clip(open), pending
 }
 
 // growAhead creates volumes before uploads need them, for one spec in each round. It reports whether some may
@@ -456,8 +429,7 @@ func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Tim
 	}
 	requests := placement.PlanGrowth(view, t.currentSettings())
 	for _, req := range requests {
-		wasJustTried := now.Sub(t.grownAt[req.Spec]) < minGrowBackoff
-		if wasJustTried || t.checkGrowBackoff(req.Spec, now) != nil {
+		if now.Sub(t.grownAt[req.Spec]) < minGrowBackoff || t.checkGrowBackoff(req.Spec, now) != nil {
 			continue
 		}
 		t.grownAt[req.Spec] = now
@@ -475,9 +447,8 @@ func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Tim
 func (t *term) noteAbandonedVolumes(steps []placement.Step, cat *catalog.Catalog, now time.Time) {
 	maps.DeleteFunc(t.growBackoff, func(_ volume.Spec, a backoff) bool { return a.expired(now) })
 	for _, s := range steps {
-		e, exists := cat.Volume(s.Volume)
-		isBeingGrown := exists && e.State == volume.StateNew && e.Restoring == nil
-		if !isBeingGrown || !s.Delete() {
+		e, ok := cat.Volume(s.Volume)
+		if !ok || !s.Delete() || e.State != volume.StateNew || e.Restoring != nil {
 			continue
 		}
 		if last := t.growBackoff[e.Spec]; last.FailedAt != now { // once a round, however many are abandoned

@@ -147,14 +147,18 @@ func (sentAt sentDrops) takeDue(drops []volume.Drop, now time.Time) (due []volum
 	return due
 }
 
-// handleReport records one report in the topology, and wakes the round loop if it has news.
+// handleReport records one report in the topology, and wakes the round loop if it has news. The first report names
+// the node of the stream.
 func (s *heartbeatStream) handleReport(r volume.Report) error {
 	now := time.Now()
-	if err := s.checkSender(r); err != nil {
-		return err
-	}
-	if isFirst := s.node == ""; isFirst {
+	switch {
+	case s.node == "" && (r.Node == "" || !r.Full):
+		return fmt.Errorf("%w: a heartbeat must begin with a full report that names its node", volume.ErrBadRequest)
+	case s.node == "":
 		s.attach(r.Node, now)
+	case s.node != r.Node:
+		return fmt.Errorf("%w: received a report from node %s on the heartbeat of node %s",
+			volume.ErrBadRequest, r.Node, s.node)
 	}
 	if r.Full || s.inFullReport { // a full report may come in several parts
 		s.t.skipUngrantedKeys(r)
@@ -164,29 +168,13 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 	if !current {
 		return fmt.Errorf("heartbeat of node %s: %w: the node has opened a newer stream", s.node, volume.ErrStale)
 	}
-	if news {
-		s.hasNewReport = true
-	}
-	if now.Sub(s.sentAt) >= minKeepAliveInterval { // a report gets an answer, but not too often
-		s.keepAliveDue = true
-	}
+	s.hasNewReport = s.hasNewReport || news
+	// a report gets an answer, but not too often
+	s.keepAliveDue = s.keepAliveDue || now.Sub(s.sentAt) >= minKeepAliveInterval
 	cat, _ := s.t.opt.Log.Catalog()
 	s.t.s3Doubts.noteCutTails(cat, r.CutTails)
 	if news || completesRestore(cat, r) {
 		s.t.observed.Raise()
-	}
-	return nil
-}
-
-// checkSender refuses a first report that is not full or names no node, and a later one that names another node.
-func (s *heartbeatStream) checkSender(r volume.Report) error {
-	isFirst, canBegin := s.node == "", r.Full && r.Node != ""
-	switch {
-	case isFirst && !canBegin:
-		return fmt.Errorf("%w: a heartbeat must begin with a full report that names its node", volume.ErrBadRequest)
-	case !isFirst && r.Node != s.node:
-		return fmt.Errorf("%w: received a report from node %s on the heartbeat of node %s",
-			volume.ErrBadRequest, r.Node, s.node)
 	}
 	return nil
 }
@@ -213,14 +201,13 @@ func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error
 		Replaces: cat.Inherited().Clusters,
 		Limit:    s.t.opt.Placement.VolumeLimit,
 	}
-	catalogChanged := s.sentCatalog != cat
-	if catalogChanged {
+	if s.sentCatalog != cat {
 		o.Entries = s.t.topo.EntriesFor(s.node, s.sentCatalog, cat)
 		o.Drain = s.changedDrain(cat)
 	}
 	now := time.Now()
-	dropsMayNeedRepeating := now.Sub(s.straysCheckedAt) > dropRetryInterval
-	if catalogChanged || s.hasNewReport || dropsMayNeedRepeating {
+	// Copies to drop are sought when the catalog or the node's report has changed, or an order may need repeating.
+	if s.sentCatalog != cat || s.hasNewReport || now.Sub(s.straysCheckedAt) > dropRetryInterval {
 		o.Drop = s.dropOrders(cat, now)
 		s.straysCheckedAt, s.hasNewReport = now, false
 	}
@@ -231,7 +218,6 @@ func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error
 	o.Unhurried = s.t.compactions.unhurried.Load()
 	o.Pressed = s.t.roomMaker.isUrgent(now)
 	o.Freeable = s.t.space.freeableOn(s.node)
-
 	o.Yield = s.t.primaries.ordersFor(s.node)
 	o.Unmark = s.t.unmark.ordersFor(s.t.topo, s.node, now)
 	s.sentCatalog = cat

@@ -53,14 +53,29 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	adviseOnMountedDisks(v, others)
 	adviseOnFullDisks(v, others)
 	problems := a.adviseOnFormerDisks(others)
-	problems = append(problems, diskSetupProblems(v)...)
+	if v.Disks.Converting != "" {
+		p := warnProblem(disksConverting,
+			"the store is not converted to the key disks yet, so a dead disk can still lose data")
+		p = withFirstStep(p, "unless the conversion is running, begin or continue it")
+		problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk convert"))
+	}
+	for _, note := range v.Disks.Ignored {
+		problems = append(problems, infoProblem(settingIgnored, "%s", note))
+	}
 	if lacksTwoDisksWithRoom(v) { // this more exact problem takes the place of the general one
 		others = withoutProblems(others, uploadsRefused)
 		p := warnProblem(uploadsRefused, "uploads are refused: they need two disks that work and have room")
 		problems = append(problems, withFirstStep(p, replaceBeforeDeleting))
 	}
 	for _, d := range v.Disks.Disks {
-		problems = append(problems, diskHistoryProblems(d)...)
+		if d.OldClone {
+			problems = append(problems, infoProblem(diskCloned,
+				"disk %s is an old clone that has taken the place of its original, "+
+					"unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
+		}
+		if d.RanApart {
+			problems = append(problems, about(d.Path, ranApartProblem(d))...)
+		}
 		guardDataOn(d, others)
 		if p, ok := a.problemOfDisk(d, others); ok {
 			problems = append(problems, about(d.Path, p)...)
@@ -71,33 +86,6 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 	}
 	adaptCommandsToDisks(v, others)
 	return append(problems, others...)
-}
-
-// diskSetupProblems reports an unfinished conversion to the key disks, and the settings that have no effect.
-func diskSetupProblems(v *cluster.View) (problems []cluster.ViewProblem) {
-	if v.Disks.Converting != "" {
-		p := warnProblem(disksConverting,
-			"the store is not converted to the key disks yet, so a dead disk can still lose data")
-		p = withFirstStep(p, "unless the conversion is running, begin or continue it")
-		problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk convert"))
-	}
-	for _, note := range v.Disks.Ignored {
-		problems = append(problems, infoProblem(settingIgnored, "%s", note))
-	}
-	return problems
-}
-
-// diskHistoryProblems reports that d is an old clone, or has been in use apart from the other disks.
-func diskHistoryProblems(d cluster.HostDisk) (problems []cluster.ViewProblem) {
-	if d.OldClone {
-		problems = append(problems, infoProblem(diskCloned,
-			"disk %s is an old clone that has taken the place of its original, "+
-				"unless you have just put the original back; it gets what it lacks from the other disks", d.Path))
-	}
-	if d.RanApart {
-		problems = append(problems, about(d.Path, ranApartProblem(d))...)
-	}
-	return problems
 }
 
 // guardDataOn keeps an operator from giving up data that the disk d may still have. Where problems advise to give data
@@ -128,11 +116,9 @@ func guardDataOn(d cluster.HostDisk, problems []cluster.ViewProblem) {
 func (a *adviser) problemOfDisk(d cluster.HostDisk, others []cluster.ViewProblem) (p cluster.ViewProblem, ok bool) {
 	v := a.view
 	isOnThisDisk := func(c cluster.FormerCopy) bool { return c.Path == d.Path }
-	isMountedButUnused := !d.IsMember() && d.State != cluster.DiskMissing
 	switch {
 	case d.IsFaulty():
-		lacksSource := slices.ContainsFunc(others, isUnreadable)
-		return faultyDiskProblem(v, d, lacksSource), true
+		return faultyDiskProblem(v, d, slices.ContainsFunc(others, isUnreadable)), true
 	case d.IsMember() && isDrained(v, d.Node):
 		return leavingDiskProblem(v, d), true
 	case slices.ContainsFunc(v.Disks.Former, isOnThisDisk): // adviseOnFormerDisks has reported it
@@ -141,9 +127,8 @@ func (a *adviser) problemOfDisk(d cluster.HostDisk, others []cluster.ViewProblem
 		p = warnProblem(disksShared, "%s and %s are on one device, and would be lost together", d.Shares, d.Path)
 		return withFirstStep(p, "add another disk with weedd disk add, and then run weedd disk remove %s",
 			volume.ShellQuote(d.Path)), true
-	case isMountedButUnused && v.Disks.Converting == "":
-		mayBeNeeded := d.RanApart || mayLackData(v, others)
-		p = unusedDiskProblem(v, d, mayBeNeeded)
+	case !d.IsMember() && d.State != cluster.DiskMissing && v.Disks.Converting == "":
+		p = unusedDiskProblem(v, d, d.RanApart || mayLackData(v, others))
 		// After a takeover, a replaced disk may have files that the store never got; see limit 3 in LIMITS.md.
 		if d.State == cluster.DiskReplaced && a.catalog.Inherited().BeganWithTakeover() {
 			p.First = "the takeover may have continued from unfinished copies, " +
@@ -176,22 +161,12 @@ func hasTooManyFaulty(disks *cluster.HostDisks) bool { return len(disks.Faulty()
 // lacksTwoDisksWithRoom reports whether faulty and full disks together leave no place for the second copy of an upload.
 // checkRoom misses this case, because it counts the room on faulty disks.
 func lacksTwoDisksWithRoom(v *cluster.View) bool {
-	needsTwoDisks := v.IsOnlyDisks() && !v.Disks.AcceptsOneCopy
-	if !needsTwoDisks || len(v.Disks.Faulty()) == 0 {
-		return false
-	}
-	hasRoom := func(d cluster.HostDisk) bool { return !d.IsFaulty() && !hasFullDir(v, d.Node) }
-	return countWhere(v.Disks.Members(), hasRoom) < 2
-}
-
-func hasFullDir(v *cluster.View, node volume.NodeID) bool {
 	isFull := func(d volume.DiskReport) bool { return d.Full }
-	for _, n := range v.Nodes {
-		if n.ID == node && slices.ContainsFunc(n.Disks, isFull) {
-			return true
-		}
-	}
-	return false
+	withRoom := slices.DeleteFunc(v.Disks.Members(), func(d cluster.HostDisk) bool {
+		isItsFullNode := func(n cluster.ViewNode) bool { return n.ID == d.Node && slices.ContainsFunc(n.Disks, isFull) }
+		return d.IsFaulty() || slices.ContainsFunc(v.Nodes, isItsFullNode)
+	})
+	return v.IsOnlyDisks() && !v.Disks.AcceptsOneCopy && len(v.Disks.Faulty()) > 0 && len(withRoom) < 2
 }
 
 // ranApartProblem warns of a disk that has been in use apart from the others. Clients may have made changes on it that
@@ -214,21 +189,8 @@ func isUnreadable(p cluster.ViewProblem) bool {
 // faultyDiskProblem reports a disk that is out of use, with the advice to bring it back or replace it. lacksSource says
 // that some volume has no copy to rebuild from.
 func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cluster.ViewProblem {
-	headline := "a disk is out of use"
-	if n := len(v.Disks.Faulty()); n > 1 {
-		headline = fmt.Sprintf("%d disks are out of use", n)
-	}
-	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), headline)
-	p = withFirstStep(p, "%s", stepsForFaultyDisk(v, d, lacksSource))
-	return withReplaceCommand(v, p, d.Path)
-}
-
-// stepsForFaultyDisk says what to try, and what to prepare, before weedd disk replace is run for d. lacksSource says
-// that some volume has no copy to rebuild from.
-func stepsForFaultyDisk(v *cluster.View, d cluster.HostDisk, lacksSource bool) string {
 	steps := d.HowToBringBack()
-	// With lost blobs, bringing it back may not be all: they may be in records that are cut off when the disk returns.
-	if !hasLostBlobs(v) {
+	if lost := v.S3.LostBlobs(); lost == nil || lost.Blobs == 0 { // otherwise its records may be cut off on its return
 		steps += ", and nothing else is needed"
 	}
 	steps += "; if it is permanently lost, " + howToMountBlank(d)
@@ -241,12 +203,12 @@ func stepsForFaultyDisk(v *cluster.View, d cluster.HostDisk, lacksSource bool) s
 	if lacksSource && !hasTooManyFaulty(v.Disks) { // with too many, withReplaceCommand deals with --force
 		steps += cluster.Then + "if the command refuses, add --force to give up what only that disk has"
 	}
-	return steps
-}
-
-func hasLostBlobs(v *cluster.View) bool {
-	lost := v.S3.LostBlobs()
-	return lost != nil && lost.Blobs != 0
+	headline := "a disk is out of use"
+	if n := len(v.Disks.Faulty()); n > 1 {
+		headline = fmt.Sprintf("%d disks are out of use", n)
+	}
+	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), headline)
+	return withReplaceCommand(v, withFirstStep(p, "%s", steps), d.Path)
 }
 
 // howToMountBlank says how to put a blank disk in the place of the faulty disk d.
@@ -267,8 +229,7 @@ func howToMountBlank(d cluster.HostDisk) string {
 // canDoWithout reports whether the other disks suffice, so that the faulty disk d can be removed instead of replaced.
 func canDoWithout(v *cluster.View, d cluster.HostDisk) bool {
 	hasOneToSpare := len(v.Disks.Members()) > v.Disks.Fewest()
-	isOnlyFaultyOne := len(v.Disks.Faulty()) == 1
-	return hasOneToSpare && isOnlyFaultyOne && v.HasRoomWithout(d.Node)
+	return hasOneToSpare && len(v.Disks.Faulty()) == 1 && v.HasRoomWithout(d.Node)
 }
 
 // withReplaceCommand adds to p the command that replaces the faulty disk at path. With too many faulty disks, that
@@ -303,8 +264,7 @@ func leavingDiskProblem(v *cluster.View, d cluster.HostDisk) cluster.ViewProblem
 // mayLackData reports whether the store may be missing data, so that a disk which is not in use could still be needed.
 func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
 	mayMeanLoss := func(p cluster.ViewProblem) bool {
-		// Grave warnings have a headline. That of an overdue bucket does not count: an upload that never came is on
-		// no disk.
+		// Grave warnings have a headline. An overdue bucket does not count: an upload that never came is on no disk.
 		isGraveWarning := p.Headline != "" && !isOfType(p, bucketOverdue)
 		return p.Severity == cluster.SeverityError || isGraveWarning
 	}
@@ -315,7 +275,7 @@ func mayLackData(v *cluster.View, problems []cluster.ViewProblem) bool {
 // mayBeNeeded says that the store may lack data, so that no advice may delete the disk's files.
 func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cluster.ViewProblem {
 	p := infoProblem(diskUnused, "%s is not used: %s", d.Path, d.Why)
-	switch {
+	switch faulty := len(v.Disks.Faulty()); {
 	case d.State == cluster.DiskDuplicate && isOldClone(v, d.Duplicates):
 		return withFirstStep(p,
 			"it may have later writes than %s; keep its files until you know that the store lacks none; %s",
@@ -327,15 +287,8 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 			"unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
 	case d.IsUnexamined() && mayBeNeeded:
 		return p // p says why it cannot be read; no advice to unmount it, since it may have data that the store lacks
-	case d.State == cluster.DiskBlank:
-		return adviseOnBlankDisk(p, v, d)
-	}
-	return withFirstStep(p, "unmount it")
-}
-
-// adviseOnBlankDisk advises to put the blank disk d to use: in the place of a faulty disk, or else as a further one.
-func adviseOnBlankDisk(p cluster.ViewProblem, v *cluster.View, d cluster.HostDisk) cluster.ViewProblem {
-	switch faulty := len(v.Disks.Faulty()); {
+	case d.State != cluster.DiskBlank:
+		return withFirstStep(p, "unmount it")
 	case d.Unfit != "":
 		return infoProblem(diskUnused, "%s", d.Unfit) // that has its own advice
 	case faulty > 1:
@@ -398,61 +351,42 @@ func isOfReplacedDisk(v *cluster.View, id volume.NodeID) bool {
 // adviseOnDownDisk adds advice to the problem p of the node id, which is down and belongs to a host's disk. weedd
 // starts such nodes by itself, so the advice is to wait unless the disk is faulty. d is the disk now at that path.
 func adviseOnDownDisk(p cluster.ViewProblem, id volume.NodeID, d cluster.HostDisk) cluster.ViewProblem {
-	if d.IsFaulty() {
-		if p.Severity != cluster.SeverityError { // the disk's own problem has advice enough
-			return p
-		}
+	switch {
+	case !d.IsFaulty() && d.Node != id:
+		return withFirstStep(p, "wait: it was replaced, and the new disk at %s is taking its place", d.Path)
+	case !d.IsFaulty():
+		return withFirstStep(p, "wait: weedd starts it by itself; if that does not end, its log has the cause")
+	case p.Severity == cluster.SeverityError:
 		return withFirstStep(p,
 			"bring back disk %s; only if it is permanently lost, replace it with weedd disk replace --force", d.Path)
 	}
-	if d.Node != id {
-		return withFirstStep(p, "wait: it was replaced, and the new disk at %s is taking its place", d.Path)
-	}
-	return withFirstStep(p, "wait: weedd starts it by itself; if that does not end, its log has the cause")
+	return p
 }
 
 // isSurplusMaster reports whether the master m still counts although its disk is gone, or runs without a master. An
 // interrupted weedd disk remove or weedd disk masters leaves such a master behind.
 func isSurplusMaster(v *cluster.View, m cluster.ViewMaster) bool {
-	isOnDiskHost := v.Disks != nil && hostOf(m.Address) == diskHost(v)
-	if m.Alive || !isOnDiskHost {
+	if v.Disks == nil || m.Alive || hostOf(m.Address) != diskHost(v) {
 		return false
 	}
-	id := nodeOfMaster(v, m)
-	if id == "" || id == v.Disks.Converting { // it is unknown, or the host's single node that is still being converted
-		return false
+	id := m.ID
+	isKnownByAddress := func(n cluster.ViewNode) bool { return m.ID == "" && n.Internal == m.Address }
+	if i := slices.IndexFunc(v.Nodes, isKnownByAddress); i >= 0 {
+		id = v.Nodes[i].ID
 	}
 	disk, _ := v.FindDisk(id) // the zero value, without a master, if the disk is gone
-	return !disk.Master
-}
-
-// nodeOfMaster returns the node id of m, or else that of the volume server at its address; "" if neither is known.
-func nodeOfMaster(v *cluster.View, m cluster.ViewMaster) volume.NodeID {
-	if m.ID != "" {
-		return m.ID
-	}
-	for _, n := range v.Nodes {
-		if n.Internal == m.Address {
-			return n.ID
-		}
-	}
-	return ""
+	return id != "" && id != v.Disks.Converting && !disk.Master
 }
 
 // isRemovedDisk reports whether the node id ran on a disk that was taken out of the store. The status hides such a
 // node, because its drain stays in the catalog for ever.
 func (t *term) isRemovedDisk(v *cluster.View, cat *catalog.Catalog, id volume.NodeID) bool {
-	if v.Disks == nil || v.Disks.Has(id) {
-		return false
-	}
-	isDrainedEmpty := topology.Draining(cat, id).Node && !t.topo.Holds(cat, id)
-	if !isDrainedEmpty {
+	if v.Disks == nil || v.Disks.Has(id) || !topology.Draining(cat, id).Node || t.topo.Holds(cat, id) {
 		return false
 	}
 	isAlive := slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == id && n.Alive })
 	lastHost := hostOf(t.opt.Remembered(id).VolumeHTTP)
-	mayHaveRunOnDiskHost := lastHost == "" || lastHost == diskHost(v)
-	return !isAlive && mayHaveRunOnDiskHost
+	return !isAlive && (lastHost == "" || lastHost == diskHost(v))
 }
 
 // faultyNodes returns the nodes of the disks that are out of use. h may be nil.

@@ -30,8 +30,7 @@ func (t *term) handleInventory(ctx context.Context, q cluster.InventoryQuery) (c
 	inv, cat := t.inventoryPage(q)
 	for {
 		newer, _ := t.opt.Log.Catalog()
-		noneWasAdded := newer.MaxVolume() == cat.MaxVolume() && len(newer.Volumes()) == len(cat.Volumes())
-		if noneWasAdded {
+		if newer.MaxVolume() == cat.MaxVolume() && len(newer.Volumes()) == len(cat.Volumes()) {
 			break
 		}
 		if ctx.Err() != nil {
@@ -49,8 +48,7 @@ func (t *term) handleInventory(ctx context.Context, q cluster.InventoryQuery) (c
 // awaitAllReports waits a moment for all volume servers to report their volumes. It does not wait once the term is
 // older than startupGrace.
 func (t *term) awaitAllReports(ctx context.Context) {
-	graceLeft := startupGrace - time.Since(t.began)
-	ctx, cancel := context.WithTimeout(ctx, min(unreportedTimeout, graceLeft))
+	ctx, cancel := context.WithTimeout(ctx, min(unreportedTimeout, startupGrace-time.Since(t.began)))
 	defer cancel()
 	for {
 		observed := t.observed.Wait()
@@ -82,13 +80,21 @@ func (t *term) masterAddresses() []string {
 func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *catalog.Catalog) {
 	now := time.Now()
 	cat, _ := t.opt.Log.Catalog()
-	inv := newInventory(cat, q)
+	inv := &cluster.Inventory{
+		Cluster:   cat.ClusterID(),
+		Ancestors: cat.Ancestors(),
+		Ceiling:   cat.Ceiling(),
+		MaxVolume: cat.MaxVolume(),
+		Volumes:   []cluster.InventoryVolume{},
+	}
 	// This is read before the volumes. If a node reports in between, it is listed as unheard. In the other order, its
 	// volumes would be missing without a word.
 	inv.Unheard = t.topo.Unreported(cat, now, spareNodes(t.opt.Disks())...)
-
+	if metadata := cat.Metadata(); metadata.Opened {
+		inv.Store = metadata.Store // the id of the store of S3's metadata
+	}
 	ids := slices.Compact(slices.Sorted(slices.Values(q.Volumes)))
-	if listsAll := len(ids) == 0; listsAll {
+	if len(ids) == 0 {
 		foreign, unknown := t.topo.Uncataloged(cat, q.After)
 		members, _ := t.opt.Gossip.Watch()
 		if why := whyTakeoverIsAwaited(cat, members, unknown); why != "" {
@@ -100,7 +106,11 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 		ids = nextPageIDs(cat, foreign, q.After)
 		inv.MaxVolume = max(inv.MaxVolume, t.topo.HighestID(maxForeignID)) // foreign volumes use up ids too
 	}
-
+	if isFirstPage := len(q.Volumes) == 0 && q.After == 0; isFirstPage {
+		for _, r := range cat.Replications() {
+			inv.Replications = append(inv.Replications, cluster.CollectionReplication(r))
+		}
+	}
 	for _, id := range ids {
 		v, ok := t.describeForBackup(cat, id, now)
 		if !ok || id <= q.After {
@@ -116,43 +126,16 @@ func (t *term) inventoryPage(q cluster.InventoryQuery) (*cluster.Inventory, *cat
 	return inv, cat
 }
 
-// newInventory returns a page of the inventory that has no volumes yet. Only the first page of a full list has the
-// replications of the collections.
-func newInventory(cat *catalog.Catalog, q cluster.InventoryQuery) *cluster.Inventory {
-	inv := &cluster.Inventory{
-		Cluster:   cat.ClusterID(),
-		Ancestors: cat.Ancestors(),
-		Ceiling:   cat.Ceiling(),
-		MaxVolume: cat.MaxVolume(),
-		Volumes:   []cluster.InventoryVolume{},
-	}
-	if metadata := cat.Metadata(); metadata.Opened {
-		inv.Store = metadata.Store // the id of the store of S3's metadata
-	}
-	if isFirstPage := len(q.Volumes) == 0 && q.After == 0; isFirstPage {
-		for _, r := range cat.Replications() {
-			inv.Replications = append(inv.Replications, cluster.CollectionReplication(r))
-		}
-	}
-	return inv
-}
-
 // whyTakeoverIsAwaited says which volumes an inventory may lack until weedd takeover has run; "" for none. unknown are
 // the volumes that weedd has made, under numbers that the catalog never used.
 func whyTakeoverIsAwaited(cat *catalog.Catalog, members []cluster.Node, unknown []volume.ID) string {
-	// Such servers count even without unknown volumes, because this cluster may have used the numbers of theirs.
-	if len(serversOfLostClusters(cat, members)) > 0 {
+	switch {
+	case len(serversOfLostClusters(cat, members)) > 0: // this cluster may have used their numbers again
 		return "volume servers of an earlier cluster wait for weedd takeover"
-	}
-	if len(unknown) == 0 {
-		return ""
-	}
-	if cat.Unused() || cat.Inherited().BeganWithTakeover() {
+	case len(unknown) == 0:
+	case cat.Unused() || cat.Inherited().BeganWithTakeover():
 		return "volumes of an earlier cluster wait for weedd takeover"
-	}
-	// A recovery after lost decisions skips volume numbers (rule R3). So an unknown number below the catalog's highest
-	// may be that of a volume which was made before the recovery.
-	if hasSkippedNumber := slices.Min(unknown) <= cat.MaxVolume(); hasSkippedNumber {
+	case slices.Min(unknown) <= cat.MaxVolume(): // the numbers have jumped, as they do after lost decisions (rule R3)
 		return "volumes that the masters may have forgotten wait for weedd takeover"
 	}
 	return ""

@@ -39,43 +39,28 @@ func (k *keyBlocks) grant(ctx context.Context, count uint64) (catalog.Block, err
 }
 
 // highestUngranted returns the highest file key in the copies that the catalog had not granted when it was written; 0
-// if there is none. Such a key shows that the masters have lost decisions, and could give it out a second time.
+// if there is none. Such a key shows that the masters have lost decisions, and could give it out a second time. Only
+// volumes that get new file ids count, so foreign and adopted ones do not.
 func (k *keyBlocks) highestUngranted(copies []volume.CopyReport) (highest volume.Key) {
 	cat, _ := k.log.Catalog()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for i := range copies {
-		c := &copies[i]
-		// A client of SeaweedFS may choose so high a key. Skipping past it would use up the range of keys.
-		if c.MaxKey > catalog.LastRaisingKey {
+	for _, c := range copies {
+		// A client of SeaweedFS may choose a key above LastRaisingKey. Skipping past it would use up the range of keys.
+		if c.IsForeign() || c.MaxKey > catalog.LastRaisingKey {
 			continue
 		}
-		if k.hasUngrantedKeyLocked(c, cat) && getsNewFileIDs(c, cat) {
+		writtenBeforeGrant := k.hasGrantedLocked() && c.MaxKey >= k.first && c.Modified.Before(k.firstAt)
+		ungranted := c.MaxKey >= cat.Ceiling() || writtenBeforeGrant
+		if !ungranted {
+			continue
+		}
+		e, ok := cat.Volume(c.Volume)
+		if getsNewIDs := ok && !e.Adopted() && (e.Restoring == nil || !e.Restoring.Adopted); getsNewIDs {
 			highest = max(highest, c.MaxKey)
 		}
 	}
 	return highest
-}
-
-// hasUngrantedKeyLocked reports whether the highest key of the copy c is above all grants, or was written before this
-// leader granted it.
-func (k *keyBlocks) hasUngrantedKeyLocked(c *volume.CopyReport, cat *catalog.Catalog) bool {
-	if c.MaxKey >= cat.Ceiling() {
-		return true
-	}
-	isGrantedByThisLeader := k.hasGrantedLocked() && c.MaxKey >= k.first
-	return isGrantedByThisLeader && c.Modified.Before(k.firstAt)
-}
-
-// getsNewFileIDs reports whether the masters give out file ids for the volume of the copy c. They do not for volumes
-// that came from SeaweedFS, be they foreign, adopted, or restored from a backup of an adopted one.
-func getsNewFileIDs(c *volume.CopyReport, cat *catalog.Catalog) bool {
-	e, exists := cat.Volume(c.Volume)
-	if !exists || c.IsForeign() {
-		return false
-	}
-	restoresAdopted := e.Restoring != nil && e.Restoring.Adopted
-	return !e.Adopted() && !restoresAdopted
 }
 
 // hasGrantedLocked reports whether a block was granted since the term began or the ceiling jumped.

@@ -37,13 +37,11 @@ func (l *leftOverDrops) ordersFor(node volume.NodeID) []volume.Drop {
 // viewLeftOvers lists the left-over copies for the status. It advises to keep those that their volumes may need.
 func (a *adviser) viewLeftOvers() (out []cluster.ViewLeftOver) {
 	for _, left := range placement.LeftOvers(a.observed, a.settings) {
-		isOurs := !left.Report.IsForeign()
-		isOfPresentVolume := isOurs && !left.EarlierLife
-		if isOfPresentVolume && a.lacksCopyInSync(left.Report.Volume) {
+		if !left.Report.IsForeign() && !left.EarlierLife && a.lacksCopyInSync(left.Report.Volume) {
 			left.Why = "keep it, since its volume lacks a copy in sync and may need this one"
 		}
 		out = append(out, cluster.ViewLeftOver{
-			Volume: left.Report.Volume, Node: left.Node, Path: left.Path, Why: left.Why, Ours: isOurs,
+			Volume: left.Report.Volume, Node: left.Node, Path: left.Path, Why: left.Why, Ours: !left.Report.IsForeign(),
 		})
 	}
 	return out
@@ -57,8 +55,7 @@ func (a *adviser) lacksCopyInSync(id volume.ID) bool {
 	}
 	shown := a.alive.show(vol)
 	shards, isCoded := shown.Shards()
-	hasNoCopy, hasTooFewShards := shown.Count(cluster.CopyAvailable) == 0, isCoded && !shards.Readable
-	return vol.Entry.Unsure || hasNoCopy || hasTooFewShards
+	return vol.Entry.Unsure || shown.Count(cluster.CopyAvailable) == 0 || (isCoded && !shards.Readable)
 }
 
 // leftOverProblems reports copies in data directories that no longer belong to their volumes. All share one line,

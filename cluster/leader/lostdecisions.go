@@ -41,11 +41,9 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	}
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
-		if e.Unsure { // after a recovery it is known already that decisions may be lost
-			continue
-		}
 		for _, c := range view.Volumes[i].Copies {
-			if !isAheadOfEntry(c.Report, e) {
+			ahead := c.Report.Epoch > e.Epoch || c.Report.Generation > e.Generation || c.Report.EntryVersion > e.Version
+			if !ahead || e.Unsure { // after a recovery it is known already that decisions may be lost
 				continue
 			}
 			_, inEntry := e.Names(volume.Holder{Node: c.Node, Copy: c.Report.Copy})
@@ -61,11 +59,6 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	}
 	maps.Copy(since, u.proven) // the other volumes drop out as soon as no copy is ahead
 	u.aheadSince = since
-}
-
-// isAheadOfEntry reports whether the copy r has seen a decision that its entry e does not have.
-func isAheadOfEntry(r *volume.CopyReport, e *volume.Entry) bool {
-	return r.Epoch > e.Epoch || r.Generation > e.Generation || r.EntryVersion > e.Version
 }
 
 // problems reports that the masters have lost decisions, once a copy has been ahead for lostDecisionAfter. It advises

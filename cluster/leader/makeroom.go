@@ -57,30 +57,21 @@ func (t *term) surveyRoom(view placement.View, now time.Time) {
 	}
 }
 
-// update records the work that a survey has found, and derives from it the rate of uploads. They are not limited unless
-// room is being freed.
+// update records the work that a survey has found, and derives from it the rate of uploads; see stepsAhead.
 func (r *roomMaker) update(work placement.RoomWork, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.work = work
 	r.rewrites.update(work, now)
 	stepDuration := r.noteStepsLocked(now)
+	bytes, period := work.UploadRoom, stepsAhead*stepDuration
+	if r.rewrites.gain > 0 { // from one rewrite to the next, uploads may take only what one gains
+		bytes, period = min(bytes, r.rewrites.gain), max(period, r.rewrites.interval)
+	}
 	r.rate = 0
 	if work.IsComing() {
-		r.rate = uploadRate(work.UploadRoom, stepDuration, r.rewrites)
+		r.rate = max(int64(float64(bytes)/period.Seconds()), 1) // 0 would mean no limit
 	}
-}
-
-// uploadRate returns the limit for uploads in bytes per second. At that rate roomBytes last for stepsAhead steps, which
-// are the compactions or conversions that free more room. While rewrites follow one another, uploads may also take no
-// more from one to the next than one rewrite gains.
-func uploadRate(roomBytes int64, stepDuration time.Duration, rewrites rewriteSeries) int64 {
-	bytes, period := roomBytes, stepsAhead*stepDuration
-	if rewrites.gain > 0 {
-		bytes, period = min(bytes, rewrites.gain), max(period, rewrites.interval)
-	}
-	perSecond := int64(float64(bytes) / period.Seconds())
-	return max(perSecond, 1) // 0 would mean no limit
 }
 
 // rewriteSeries describes the rewrites that follow one another in a tight store. Each frees room only with the shards
@@ -99,12 +90,12 @@ func (s *rewriteSeries) update(work placement.RoomWork, now time.Time) {
 		*s = rewriteSeries{}
 		return
 	}
-	wasRunning := s.isRunning
+	begins := work.RewriteGain > 0 && !s.isRunning
 	s.isRunning = work.RewriteGain > 0
-	if hasJustBegun := s.isRunning && !wasRunning; !hasJustBegun {
+	if !begins {
 		return
 	}
-	if hasPredecessor := s.gain > 0; hasPredecessor {
+	if s.gain > 0 {
 		s.interval = now.Sub(s.beganAt)
 	}
 	s.gain, s.beganAt = work.RewriteGain, now
@@ -148,20 +139,17 @@ func (r *roomMaker) hasLatelyRun(now time.Time) bool {
 
 // holdsBackGrowth reports whether an upload that finds no open volume must wait, instead of getting a new volume.
 // Rewrites fill the disks in turn, so a volume that lacks only room will soon open again, while a new volume would stay
-// for good. A wait lasts forecastLag at most, and the next begins only after an equally long pause.
+// for good. A wait lasts forecastLag at most.
 func (r *roomMaker) holdsBackGrowth(view placement.View, spec volume.Spec, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	isInRewriteSeries := r.rewrites.gain != 0
-	mayOpenAgain := isInRewriteSeries && placement.CountWithoutRoom(view, spec) > 0
-	if !mayOpenAgain {
+	if r.rewrites.gain == 0 || placement.CountWithoutRoom(view, spec) == 0 {
 		return false
 	}
-	const wait, pauseAfterWait = forecastLag, forecastLag
-	if now.Sub(r.heldBackAt) > wait+pauseAfterWait { // a new wait begins
+	if now.Sub(r.heldBackAt) > 2*forecastLag { // a new wait begins only after an equally long time without one
 		r.heldBackAt = now
 	}
-	return now.Sub(r.heldBackAt) < wait
+	return now.Sub(r.heldBackAt) < forecastLag
 }
 
 // isUrgent reports whether uploads need the room that conversions and compactions free. These then do not yield to
@@ -199,8 +187,7 @@ func (r *roomMaker) paceFor(req cluster.PaceRequest, now time.Time) cluster.Pace
 	if r.rate == 0 {
 		return cluster.Pace{}
 	}
-	bytesPerSecond := max(r.rate/int64(len(r.askedAt)), 1) // 0 would mean no limit
-	return cluster.Pace{Rate: bytesPerSecond, Disk: r.work.Disk}
+	return cluster.Pace{Rate: max(r.rate/int64(len(r.askedAt)), 1), Disk: r.work.Disk} // 0 would mean no limit
 }
 
 // problems says that uploads are slowed, if they are.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
 	"weedd/volume"
 )
@@ -39,7 +38,11 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 		pending = nil
 		for _, s := range steps {
 			before, _ := cat.Volume(s.Volume)
-			next, err := t.batcher.proposeMerge(ctx, m, s.Change)
+			next := &s.Change.Next
+			if !m.DryRun {
+				const why = "an operator ran weedd merge"
+				next, err = t.batcher.proposeChange(cluster.WithReason(ctx, why), *s.Change)
+			}
 			switch {
 			case errors.Is(err, volume.ErrStale): // its entry has changed meanwhile, so it is planned again
 				pending = append(pending, s.Volume)
@@ -57,14 +60,6 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 		t.log.Warn("operator decided about copies that differ", "volumes", m.Volumes, "keep", keep.ID)
 	}
 	return out, nil
-}
-
-// proposeMerge proposes one change of the request m, and returns the new entry. A dry run returns the planned entry.
-func (b *batcher) proposeMerge(ctx context.Context, m cluster.Merge, ch *catalog.Change) (*volume.Entry, error) {
-	if m.DryRun {
-		return &ch.Next, nil
-	}
-	return b.proposeChange(cluster.WithReason(ctx, "an operator ran weedd merge"), *ch)
 }
 
 // forkProblems reports the volumes whose copies took different writes (rule R25). Each volume that is being
@@ -114,8 +109,7 @@ func waitingForksProblem(view placement.View, waiting []placement.Volume) cluste
 		e := vol.Entry
 		ids = append(ids, e.Volume)
 		arguments = append(arguments, e.Volume.String())
-		isRunningPrimary := func(n placement.Node) bool { return n.ID == e.Primary && n.Alive }
-		if !slices.ContainsFunc(view.Nodes, isRunningPrimary) {
+		if !slices.ContainsFunc(view.Nodes, func(n placement.Node) bool { return n.ID == e.Primary && n.Alive }) {
 			downPrimary = e.Primary
 		}
 	}

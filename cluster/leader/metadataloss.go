@@ -29,22 +29,16 @@ func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	for _, loss := range losses {
 		if loss.Store == v.S3.Store {
 			problems = append(problems, withHeadline(presentLossProblem(loss, v.Backup), headline))
-		} else {
-			problems = append(problems, withHeadline(earlierStoreProblem(loss, v.Backup), headline))
+			continue
 		}
+		collection := volume.ReservedCollection(loss.Store)
+		p := warnProblem(s3LeftOver, "collection %s has the data of earlier objects of S3, whose metadata is gone",
+			collection)
+		steps := append(waysBack(v.Backup), "make sure that you need none of the rest, because it will be deleted")
+		p = withFirstStep(withHeadline(p, headline), "%s", strings.Join(steps, cluster.Then))
+		problems = append(problems, withCommand(p, "", "weedd collection delete", collection))
 	}
 	return slices.Compact(problems) // several recoveries of one store give equal problems
-}
-
-// earlierStoreProblem reports the collection of a store whose metadata is gone. Its steps restore what can be restored,
-// and then delete the collection.
-func earlierStoreProblem(loss cluster.NamesLoss, backup *cluster.ViewBackup) cluster.ViewProblem {
-	collection := volume.ReservedCollection(loss.Store)
-	p := warnProblem(s3LeftOver, "collection %s has the data of earlier objects of S3, whose metadata is gone",
-		collection)
-	steps := append(waysBack(backup), "make sure that you need none of the rest, because it will be deleted")
-	p = withFirstStep(p, "%s", strings.Join(steps, cluster.Then))
-	return withCommand(p, "", "weedd collection delete", collection)
 }
 
 // presentLossProblem reports that the present store may have lost changes of its metadata, or certainly has if

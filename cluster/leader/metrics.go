@@ -31,12 +31,10 @@ type scrapedSummary struct {
 func (s *scrapedSummary) of(t *term) cluster.View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	began := time.Now()
-	if s.term == t && began.Before(s.until) {
-		return s.view
+	if began := time.Now(); s.term != t || !began.Before(s.until) {
+		s.term, s.view = t, t.summary(cluster.ViewQuery{})
+		s.until = began.Add(50 * time.Since(began)) // so scrapes take a fiftieth of a core at most
 	}
-	s.term, s.view = t, t.summary(cluster.ViewQuery{})
-	s.until = began.Add(50 * time.Since(began)) // so scrapes take a fiftieth of a core at most
 	return s.view
 }
 

@@ -36,9 +36,7 @@ func adviseOnMountedDisks(v *cluster.View, problems []cluster.ViewProblem) {
 			p = withOnlyStep(p, "%s may have these files; %s; upload them again under their ids; "+untilUnmounted,
 				d.Path, howToExport(d), d.Path)
 		}
-		// Records that were cut off a log may have the objects too. They may be kept only for a week, so the steps that
-		// use them are put back in front of the new advice.
-		if givesUpObjects {
+		if givesUpObjects { // records that were cut off a log may have them too, but are not kept for long
 			p = withCutTailSteps(v, p)
 		}
 		problems[i] = p
