@@ -35,23 +35,15 @@ func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settin
 			continue
 		}
 		a := Adoption{Volume: id}
-		wait := adoptionWait{
-			isSettled: allReported && waited(id) >= settings.AdoptWait/5,
-			isOver:    waited(id) >= settings.AdoptWait,
-		}
-		a.Adopt, a.Problem = p.planAdoption(id, f, inCatalog[id], wait)
+		settled := allReported && waited(id) >= settings.AdoptWait/5
+		waitOver := waited(id) >= settings.AdoptWait
+		a.Adopt, a.Problem = p.planAdoption(id, f, inCatalog[id], settled, waitOver)
 		if a.Adopt != nil || a.Problem != "" {
 			out = append(out, a)
 		}
 	}
 	slices.SortFunc(out, func(a, b Adoption) int { return cmp.Compare(a.Volume, b.Volume) })
 	return out
-}
-
-// adoptionWait says how far the wait for further copies of a foreign volume has come.
-type adoptionWait struct {
-	isSettled bool // all live nodes have reported, and the shortest wait has passed
-	isOver    bool // the longest wait has passed
 }
 
 // findForeignCopies groups the strays of v, and the files whose adoption has failed, by volume.
@@ -75,11 +67,8 @@ func findForeignCopies(v View) map[volume.ID]*foreignCopies {
 // node reports them under the copy id that the entry has. So they look like a copy of ours, and are not in v.Strays.
 func failedAdoptions(v View, usable func(*volume.CopyReport) bool) (out []Stray) {
 	for vol := range v.eachVolume {
-		if !vol.Entry.Adopting() {
-			continue
-		}
 		for _, c := range vol.Copies {
-			if looksLikeOurs := !c.Report.IsForeign(); looksLikeOurs && usable(c.Report) {
+			if vol.Entry.Adopting() && !c.Report.IsForeign() && usable(c.Report) {
 				out = append(out, Stray{Node: c.Node, Report: c.Report})
 			}
 		}
@@ -95,8 +84,7 @@ type foreignCopies struct {
 	deleted           bool
 }
 
-// add puts the stray s into the list of f for its kind. Shards without deletions do not affect an adoption, and go
-// into no list.
+// add puts s into the list for its kind. Shards without deletions do not affect an adoption, and are left out.
 func (f *foreignCopies) add(s Stray) {
 	f.deleted = f.deleted || s.Deleted
 	switch {
@@ -111,33 +99,34 @@ func (f *foreignCopies) add(s Stray) {
 
 // canBeSource reports whether a volume of ours can be made from a foreign copy: it is adoptable, or is a .dat that
 // SeaweedFS has marked read-only.
-func canBeSource(r *volume.CopyReport) bool {
-	isMarkedDat := r.Marked && r.Shards.Data == 0
-	return r.Adoptable || isMarkedDat
-}
+func canBeSource(r *volume.CopyReport) bool { return r.Adoptable || r.Marked && r.Shards.Data == 0 }
 
 // planAdoption plans the merging of SeaweedFS's copies f of one volume into a volume of weedd. It returns the command,
-// or a problem for the operator, or neither if there is nothing to do now. vol is nil if the catalog has no such
-// volume. The copies on lost nodes are removed from f.
+// or a problem for the operator: a refusal, or a node that is down and awaited. It returns neither if there is nothing
+// to do, or not yet. vol is nil if the catalog has no such volume. settled means that all live nodes have reported and
+// the shortest wait has passed, and waitOver that the longest has. It removes the copies on lost nodes from f.
 func (p *planner) planAdoption(
-	id volume.ID, f *foreignCopies, vol *Volume, wait adoptionWait,
-) (cmd *catalog.Adopt, problem string) {
+	id volume.ID, f *foreignCopies, vol *Volume, settled, waitOver bool,
+) (*catalog.Adopt, string) {
 	f.copies = slices.DeleteFunc(f.copies, p.strayOverdue)
 	isRetry := vol != nil && vol.Entry.Adopting()
 	isInUse := vol != nil && !isRetry
-	isAdoptable := func(s Stray) bool { return s.Report.Adoptable }
 	switch {
 	case p.settings.NoAdopt:
 		return nil, ""
 	case isRetry && slices.ContainsFunc(f.ours, p.onAwaitedSource(vol.Entry)): // an earlier attempt has made a copy
 		return p.adoptFinishedCopy(f, vol), ""
-	case !slices.ContainsFunc(f.copies, isAdoptable):
+	case !slices.ContainsFunc(f.copies, func(s Stray) bool { return s.Report.Adoptable }):
 		return nil, ""
 	case f.deleted, isInUse: // LeftOvers handles these files
 		return nil, ""
-	}
-	if refused := f.whyRefused(id, vol); refused != "" {
-		return nil, refused
+	case id > catalog.MaxAdoptedID:
+		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
+	case vol == nil && len(f.ours) > 0:
+		return nil, "another node has a copy with this volume number that weedd created, but that is not in the catalog"
+	case vol == nil && len(f.shardsWithDeletes) > 0:
+		return nil, fmt.Sprintf("node %s has it erasure-coded, with deletions that the .dat on another node lacks; "+
+			"move either the shards or the .dat out of the data directory", f.shardsWithDeletes[0].Node)
 	}
 	base := f.mergeTarget() // the copy that the others are merged into
 	for _, s := range f.copies {
@@ -148,35 +137,12 @@ func (p *planner) planAdoption(
 			return nil, "" // wait until it is ready, or gone
 		}
 	}
-	cmd = f.adoptInto(base, id)
+	cmd := f.adoptInto(base, id)
 	if isRetry {
 		return p.retryAdoption(cmd, f, vol), ""
 	}
-	return p.beginAdoption(cmd, f, wait)
-}
-
-// whyRefused says why the copies f cannot become the volume id; "" if they can. vol is nil if the catalog has no such
-// volume.
-func (f *foreignCopies) whyRefused(id volume.ID, vol *Volume) string {
-	switch {
-	case id > catalog.MaxAdoptedID:
-		return fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
-	case vol == nil && len(f.ours) > 0:
-		return "another node has a copy with this volume number that weedd created, but that is not in the catalog"
-	case vol == nil && len(f.shardsWithDeletes) > 0:
-		return fmt.Sprintf("node %s has it erasure-coded, with deletions that the .dat on another node lacks; "+
-			"move either the shards or the .dat out of the data directory", f.shardsWithDeletes[0].Node)
-	}
-	return ""
-}
-
-// beginAdoption returns cmd, the first adoption of the copies f, once no further copy is expected. Such a copy may
-// have newer files. While it returns nil because a node is down, problem says so.
-func (p *planner) beginAdoption(
-	cmd *catalog.Adopt, f *foreignCopies, wait adoptionWait,
-) (_ *catalog.Adopt, problem string) {
-	hasAllCopies := wait.isSettled && len(f.copies) >= cmd.Spec.Placement.Copies()
-	if !hasAllCopies && !wait.isOver {
+	// A first adoption waits for further copies, which may have newer files.
+	if !waitOver && (!settled || len(f.copies) < cmd.Spec.Placement.Copies()) {
 		return nil, ""
 	}
 	mostCopies := max(2, cmd.Spec.Placement.Copies()) // even a volume of one copy may be there twice
@@ -207,9 +173,8 @@ func addSources(cmd *catalog.Adopt, sources []Stray) {
 	}
 }
 
-// retryAdoption returns cmd as the replacement for the adoption of vol that is under way, or nil to let that one go on.
-// It replaces only a stuck adoption, and only if another attempt would differ: the sources have changed, or the copy is
-// lost and needs a new id.
+// retryAdoption lets cmd replace the adoption of vol that is under way. It returns nil unless that one is stuck, and
+// another attempt would differ: the sources have changed, or the copy is lost and needs a new id.
 func (p *planner) retryAdoption(cmd *catalog.Adopt, f *foreignCopies, vol *Volume) *catalog.Adopt {
 	wouldDiffer := !f.matchesSources(vol.Entry) || vol.isLost(vol.Entry.InSync[0])
 	if !p.adoptionStuck(vol) || !wouldDiffer {
@@ -251,25 +216,16 @@ func sourceIndex(e *volume.Entry, node volume.NodeID) int {
 func (p *planner) adoptFinishedCopy(f *foreignCopies, vol *Volume) *catalog.Adopt {
 	e := vol.Entry
 	for _, s := range f.ours {
-		sourceAt := sourceIndex(e, s.Node)
-		if sourceAt < 0 { // the node had no files to adopt, so its copy may be of another cluster
+		own := sourceIndex(e, s.Node) // if the node had no files to adopt, its copy may be of another cluster
+		if own < 0 || s.Report.State != volume.CopyHealthy || !p.isNodeAlive(s.Node) {
 			continue
 		}
-		if isUsable := s.Report.State == volume.CopyHealthy && p.isNodeAlive(s.Node); !isUsable {
-			continue
+		if s.Node != e.InSync[0].Node && !p.adoptionStuck(vol) {
+			continue // the holder may be about to make its copy
 		}
-		if plannedHolder := e.InSync[0]; s.Node != plannedHolder.Node && !p.adoptionStuck(vol) {
-			continue // the planned holder may be about to make its own copy
-		}
-		return &catalog.Adopt{
-			Volume:     e.Volume,
-			Version:    e.Version,
-			Spec:       e.Spec,
-			Generation: uint32(s.Report.Revision),
-			Holder:     volume.Holder{Node: s.Node, Copy: s.Report.Copy},
-			Sources:    e.Sources[sourceAt : sourceAt+1], // it is not known which other sources the copy contains
-			MaxKey:     s.Report.MaxKey,
-		}
+		// Only the node's own files are named as a source, because it is not known which others the copy contains.
+		return &catalog.Adopt{Volume: e.Volume, Version: e.Version, Spec: e.Spec, Generation: uint32(s.Report.Revision),
+			Holder: volume.Holder{Node: s.Node, Copy: s.Report.Copy}, Sources: e.Sources[own : own+1], MaxKey: s.Report.MaxKey}
 	}
 	return nil
 }
@@ -279,12 +235,8 @@ func (p *planner) adoptFinishedCopy(f *foreignCopies, vol *Volume) *catalog.Adop
 func (f *foreignCopies) mergeTarget() Stray {
 	liveFiles := func(s Stray) uint64 { return s.Report.Files - s.Report.Deleted }
 	return slices.MaxFunc(f.copies, func(a, b Stray) int {
-		return cmp.Or(
-			falseFirst(a.Report.Adoptable, b.Report.Adoptable), // so an adoptable copy is the greater
-			cmp.Compare(liveFiles(a), liveFiles(b)),
-			cmp.Compare(a.Report.Size, b.Report.Size),
-			cmp.Compare(b.Node, a.Node),
-		)
+		return cmp.Or(falseFirst(a.Report.Adoptable, b.Report.Adoptable), cmp.Compare(liveFiles(a), liveFiles(b)),
+			cmp.Compare(a.Report.Size, b.Report.Size), cmp.Compare(b.Node, a.Node))
 	})
 }
 
@@ -311,8 +263,7 @@ func (p *planner) adoptionStuck(vol *Volume) bool {
 // program has changed does not count.
 func (vol *Volume) isLost(h volume.Holder) bool {
 	r := vol.reportFrom(h.Node)
-	isReported := r != nil && r.Copy == h.Copy
-	return isReported && r.State == volume.CopyLost && !r.Changed
+	return r != nil && r.Copy == h.Copy && r.State == volume.CopyLost && !r.Changed
 }
 
 // writtenByOtherProgram reports whether another program has written to a copy in sync, and no copy in
@@ -358,11 +309,7 @@ func (p *planner) reconcileAdopted(vol *Volume) (Step, bool) {
 // sources of e. Such files are never moved out of the way, so the node cannot take a copy.
 func (p *planner) blockedByForeign(node volume.NodeID, e *volume.Entry) bool {
 	return slices.ContainsFunc(p.strays[e.Volume], func(s Stray) bool {
-		if s.Node != node || !s.Report.IsForeign() {
-			return false
-		}
-		isSource := e.From(node, *s.Report)
-		return canBeSource(s.Report) && !isSource
+		return s.Node == node && s.Report.IsForeign() && canBeSource(s.Report) && !e.From(node, *s.Report)
 	})
 }
 

@@ -34,21 +34,16 @@ func PlanShardAdoptions(
 		if len(f.nodes) == 0 || f.conflicting { // there are no shards, or the number is not theirs alone
 			continue
 		}
-		var isAtRisk, isUrgent bool // urgent: requested or stuck, and so exempt from maxDecodesPerNode
-		if vol == nil {
-			lacksShards := f.missingShards(p) != 0
-			isAtRisk = f.areAtRisk(p, missingFor(id, lacksShards))
-			isUrgent = slices.Contains(requested, id)
-		} else { // the catalog has the volume, so only a retry is left to plan
-			isUrgent = vol.Entry.Adopting() && p.adoptionStuck(vol)
-		}
-		if !isAtRisk && !isUrgent {
+		isAtRisk := vol == nil && f.areAtRisk(p, missingFor(id, f.missingShards(p) != 0))
+		isRequested := vol == nil && slices.Contains(requested, id)
+		isRetry := vol != nil && vol.Entry.Adopting() && p.adoptionStuck(vol)
+		if !isAtRisk && !isRequested && !isRetry {
 			continue
 		}
 		adopt, problem := p.planShardAdoption(id, f, vol, decodesByNode)
 		if adopt != nil {
 			decoder := adopt.Holder.Node
-			if !isUrgent && decodesByNode[decoder] >= maxDecodesPerNode {
+			if !isRequested && !isRetry && decodesByNode[decoder] >= maxDecodesPerNode {
 				continue
 			}
 			decodesByNode[decoder]++
@@ -60,8 +55,7 @@ func PlanShardAdoptions(
 	return out
 }
 
-// areAtRisk reports whether some of the shards count as lost, or are on a node or directory that is drained. missingFor
-// is how long shards have been missing.
+// areAtRisk reports whether some of the shards count as lost, or are on a node or directory that is drained.
 func (f *foreignShards) areAtRisk(p *planner, missingFor time.Duration) bool {
 	isOverdue := missingFor > p.settings.RepairAfter || slices.ContainsFunc(f.nodes, p.strayOverdue)
 	areLost := f.missingShards(p) != 0 && isOverdue
@@ -99,10 +93,8 @@ type foreignShards struct {
 
 // add lists s among the nodes with shards. If s is anything else, or its volume was deleted, it marks f as conflicting.
 func (f *foreignShards) add(s Stray) {
-	r := s.Report
-	isOfSeaweedFS := r.IsForeign() || r.Shards.Decodes // after a failed adoption, such shards have a copy id
-	areForeignShards := r.Shards.Data != 0 && isOfSeaweedFS
-	if s.Deleted || !areForeignShards {
+	isOfSeaweedFS := s.Report.IsForeign() || s.Report.Shards.Decodes // after a failed adoption, shards have a copy id
+	if s.Deleted || s.Report.Shards.Data == 0 || !isOfSeaweedFS {
 		f.conflicting = true
 		return
 	}
@@ -130,27 +122,11 @@ func (p *planner) strayBeingDrained(s Stray) bool {
 // vol is nil at the first attempt. busy counts the adoptions under way by decoder.
 func (p *planner) planShardAdoption(
 	id volume.ID, f *foreignShards, vol *Volume, busy map[volume.NodeID]int,
-) (_ *catalog.Adopt, problem string) {
+) (*catalog.Adopt, string) {
 	if id > catalog.MaxAdoptedID {
 		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
 	}
-	eligible, problem := p.eligibleDecoders(id, f)
-	if len(eligible) == 0 {
-		return nil, problem
-	}
-	decoder := p.chooseDecoder(id, eligible, vol, busy)
-	cmd := &catalog.Adopt{Volume: id, Spec: decoder.Report.Spec, Holder: volume.Holder{Node: decoder.Node}}
-	cmd.Spec.Placement = p.redundantPlacement(cmd.Spec.Placement, decoder.Node)
-	if vol != nil { // the command replaces the entry of the stuck attempt
-		cmd.Version = vol.Entry.Version
-	}
-	addSources(cmd, f.nodes)
-	return cmd, ""
-}
-
-// eligibleDecoders lists those shards of f whose node is ready and able to decode the whole volume, and has room for
-// it. If it lists none, problem says why; that is "" if the live nodes have too few shards.
-func (p *planner) eligibleDecoders(id volume.ID, f *foreignShards) (eligible []Stray, problem string) {
+	var eligible []Stray
 	onLiveNodes := uint32(0) // a bit for each shard
 	for _, s := range f.nodes {
 		r, n := s.Report, p.byID[s.Node]
@@ -175,7 +151,14 @@ func (p *planner) eligibleDecoders(id volume.ID, f *foreignShards) (eligible []S
 	case len(eligible) == 0:
 		return nil, fmt.Sprintf("none of the nodes with its shards has space for all of its %d bytes", f.nodes[0].Report.Size)
 	}
-	return eligible, ""
+	base := p.chooseDecoder(id, eligible, vol, busy)
+	cmd := &catalog.Adopt{Volume: id, Spec: base.Report.Spec, Holder: volume.Holder{Node: base.Node}}
+	cmd.Spec.Placement = p.redundantPlacement(cmd.Spec.Placement, base.Node)
+	if vol != nil {
+		cmd.Version = vol.Entry.Version
+	}
+	addSources(cmd, f.nodes)
+	return cmd, ""
 }
 
 // hasRoomToDecode reports whether the directory with the shards r can take their whole volume.
@@ -209,7 +192,9 @@ func (p *planner) hasForeignShards(vol *Volume) bool {
 func (p *planner) formAfterAdoption(vol *Volume) volume.Form {
 	marked := *vol.Entry
 	marked.State, marked.Form = volume.StateFull, volume.FormShards
-	if _, blocker := p.planEncoding(vol.withEntry(&marked), CodeSettings{}); blocker.permanent {
+	trial := *vol
+	trial.Entry = &marked
+	if _, blocker := p.planEncoding(&trial, CodeSettings{}); blocker.permanent {
 		return ""
 	}
 	return volume.FormShards
@@ -217,8 +202,7 @@ func (p *planner) formAfterAdoption(vol *Volume) volume.Form {
 
 // shardsAwaitAdoption reports whether s is SeaweedFS's shards, which a volume of ours is replacing or is about to.
 func (p *planner) shardsAwaitAdoption(v View, s Stray) bool {
-	areAdoptable := s.Report.IsForeign() && s.Report.Shards.Decodes && !s.Deleted
-	if !areAdoptable || p.settings.NoAdopt {
+	if !s.Report.IsForeign() || !s.Report.Shards.Decodes || s.Deleted || p.settings.NoAdopt {
 		return false
 	}
 	vol := v.find(s.Report.Volume)
@@ -229,30 +213,27 @@ func (p *planner) shardsAwaitAdoption(v View, s Stray) bool {
 // on node. SeaweedFS encodes volumes of one copy, whose shards survive the loss of a host. So
 // such a volume gets two copies, as near to each other as the other nodes allow.
 func (p *planner) redundantPlacement(placement volume.Placement, node volume.NodeID) volume.Placement {
+	at := p.byID[node]
 	if placement.Copies() > 1 {
 		return placement
 	}
-	var possible []volume.Placement
+	best := placement
 	for _, s := range p.all {
-		if s.ID != node && s.acceptsCopies() {
-			possible = append(possible, placementOfPair(s, p.byID[node]))
+		if s.ID == node || !s.acceptsCopies() {
+			continue
+		}
+		with := twoDataCenters
+		switch {
+		case s.zone() == at.zone():
+			with = twoHosts
+		case s.DataCenter == at.DataCenter:
+			with = twoRacks
+		}
+		if best == placement || with < best { // nearer placements sort first
+			best = with
 		}
 	}
-	if len(possible) == 0 {
-		return placement
-	}
-	return slices.Min(possible) // nearer placements sort first
-}
-
-// placementOfPair returns the placement of a volume with one copy on each of two nodes.
-func placementOfPair(a, b *candidate) volume.Placement {
-	switch {
-	case a.zone() == b.zone():
-		return twoHosts
-	case a.DataCenter == b.DataCenter:
-		return twoRacks
-	}
-	return twoDataCenters
+	return best
 }
 
 // The placements with two copies, the nearest first.

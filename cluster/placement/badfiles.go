@@ -23,10 +23,7 @@ func AwaitsGoodBytes(v View, vol *Volume) bool {
 	}
 	c := newCandidates(View{Nodes: v.Nodes})
 	_, lacksDir := c.findMissingDir()
-	mayReportLater := func(s *candidate) bool {
-		isHeard := s.Alive && s.Reported
-		return !isHeard && s.isStaying()
-	}
+	mayReportLater := func(s *candidate) bool { return (!s.Alive || !s.Reported) && s.isStaying() }
 	return lacksDir || slices.ContainsFunc(c.all, mayReportLater)
 }
 
@@ -38,26 +35,21 @@ func (p *planner) rejoinForRepair(vol *Volume) (Step, bool) {
 	if !vol.hasBadFiles() || len(e.InSync) >= e.Copies() {
 		return Step{}, false
 	}
-	for _, former := range p.formerCopies(vol) {
-		if vol.hasAsGoodACopyBeside(former) {
-			continue
+	for _, c := range p.formerCopies(vol) {
+		h, r := c.holder, c.report
+		isInTheWay := func(o volume.Holder) bool {
+			other := vol.exactReport(o)
+			atLeastAsGood := slices.Contains(e.InSync, o) || other != nil && other.Size >= r.Size
+			return o.Node == h.Node && atLeastAsGood
 		}
-		d := p.draftOf(vol)
-		d.moveToJoining(former.holder)
-		d.addReason("the former copy on node %s may have good bytes of damaged files", former.holder.Node)
-		return d.toStep()
+		if !slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), isInTheWay) {
+			d := p.draftOf(vol)
+			d.moveToJoining(h)
+			d.addReason("the former copy on node %s may have good bytes of damaged files", h.Node)
+			return d.toStep()
+		}
 	}
 	return Step{}, false
-}
-
-// hasAsGoodACopyBeside reports whether the node of a former copy has one in the entry that is in sync, or as long.
-func (vol *Volume) hasAsGoodACopyBeside(former reportedCopy) bool {
-	node := former.holder.Node
-	joinsWithAsMuch := func(h volume.Holder) bool {
-		r := vol.exactReport(h)
-		return h.Node == node && r != nil && r.Size >= former.report.Size
-	}
-	return volume.HasNode(vol.Entry.InSync, node) || slices.ContainsFunc(vol.Entry.Joining, joinsWithAsMuch)
 }
 
 // FindMissingDir finds a directory that cannot be used and was not drained. Any such directory may

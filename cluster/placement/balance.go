@@ -198,16 +198,14 @@ func (fs *fileSystem) takeWorstOf(r volume.DiskReport) {
 
 // addDir adds the directory r of node s to the disk of its type on fs. It creates that disk if there is none yet.
 func (b *balancer) addDir(s *candidate, r volume.DiskReport, fs *fileSystem) {
-	for _, d := range b.disksOf[s.ID] {
-		if d.node == s && d.diskType == r.Disk && d.fs == fs {
-			d.dirs = append(d.dirs, r)
-			return
-		}
+	i := slices.IndexFunc(b.disks, func(d *disk) bool { return d.node == s && d.diskType == r.Disk && d.fs == fs })
+	if i < 0 {
+		i = len(b.disks)
+		b.disks = append(b.disks, &disk{node: s, diskType: r.Disk, fs: fs, barred: map[*candidate]bool{}})
+		b.disksOf[s.ID] = append(b.disksOf[s.ID], b.disks[i])
+		fs.disks++
 	}
-	d := &disk{node: s, diskType: r.Disk, dirs: []volume.DiskReport{r}, fs: fs, barred: map[*candidate]bool{}}
-	b.disks = append(b.disks, d)
-	b.disksOf[s.ID] = append(b.disksOf[s.ID], d)
-	fs.disks++
+	b.disks[i].dirs = append(b.disks[i].dirs, r)
 }
 
 // countStrays counts the strays of ours as room that is coming, since they are about to be dropped.
@@ -229,14 +227,10 @@ func (b *balancer) diskOf(node volume.NodeID, dir string) *disk {
 	return nil
 }
 
-// reportWithDir returns the report on copy h if it names a directory, and otherwise nil. It also finds a copy that
-// lies beside another one on its node.
+// reportWithDir returns the report on copy h, also if it lies beside another copy on its node.
 func (vol *Volume) reportWithDir(h volume.Holder) *volume.CopyReport {
 	for _, c := range vol.Copies {
-		if c.Node != h.Node {
-			continue
-		}
-		for r := c.Report; r != nil; r = r.Beside {
+		for r := c.Report; r != nil && c.Node == h.Node; r = r.Beside {
 			if r.Copy == h.Copy && r.Dir != "" {
 				return r
 			}
@@ -248,8 +242,7 @@ func (vol *Volume) reportWithDir(h volume.Holder) *volume.CopyReport {
 // countStoredCopies adds the reported copies of vol to the usage of their disks. If the volume
 // is stable, its copies in sync are listed as movable. It reports whether all copies were reported.
 func (b *balancer) countStoredCopies(vol *Volume) (allReported bool) {
-	e := vol.Entry
-	allReported = true
+	e, allReported := vol.Entry, true
 	movable := b.isMovable(vol)
 	for i, h := range slices.Concat(e.InSync, e.Joining) {
 		r := vol.reportWithDir(h)
@@ -264,11 +257,10 @@ func (b *balancer) countStoredCopies(vol *Volume) (allReported bool) {
 		storedBytes := r.OnDisk()
 		d.fs.copyBytes += storedBytes
 		d.fs.largestCopy = max(d.fs.largestCopy, storedBytes)
-		isInSync := i < len(e.InSync)
 		switch {
 		case b.isLeaving(vol, h):
 			d.fs.pendingFreeBytes += storedBytes
-		case isInSync && e.Restoring == nil: // it has all its bytes
+		case i < len(e.InSync) && e.Restoring == nil: // it is in sync, and has all its bytes
 			d.volumeBytes += storedBytes
 			if movable && !r.Compacting {
 				d.copies = append(d.copies, movableCopy{
@@ -285,7 +277,6 @@ func (b *balancer) countStoredCopies(vol *Volume) (allReported bool) {
 	return allReported
 }
 
-// isMovable reports whether the copies of vol may move for balance.
 func (b *balancer) isMovable(vol *Volume) bool {
 	switch {
 	case isNewOrExpired(vol.Entry), !b.needsNothing(vol):
@@ -337,21 +328,15 @@ func (b *balancer) countIncomingCopies(vol *Volume) {
 // the copy moves away from, or nil.
 func (b *balancer) emptiestDisk(node volume.NodeID, kind volume.DiskType, source *disk) (best *disk) {
 	for _, d := range b.disksOf[node] {
-		if source != nil && d.isSamePlaceAs(source) {
+		if source != nil && d.node == source.node && d.fs == source.fs {
 			continue
 		}
-		if d.diskType != kind || !d.acceptsCopy() {
-			continue
-		}
-		if best == nil || d.fullnessWith(0) < best.fullnessWith(0) {
+		if d.diskType == kind && d.acceptsCopy() && (best == nil || d.fullnessWith(0) < best.fullnessWith(0)) {
 			best = d
 		}
 	}
 	return best
 }
-
-// isSamePlaceAs reports whether two disks are on one node and one file system, so that no copy moves between them.
-func (d *disk) isSamePlaceAs(other *disk) bool { return d.node == other.node && d.fs == other.fs }
 
 // planNextMove plans one move and counts it as made. It tries three kinds of source in turn: a disk that is full, a
 // disk whose file system is used above highWatermark, and a disk that is much fuller than another. The second goes by
@@ -386,14 +371,12 @@ func (b *balancer) planNextMove() (cluster.ViewMove, bool) {
 // planMoveFrom plans a move from one disk to the emptiest other disk for which pick finds a copy. Of each node
 // it considers only the disk on which that node would put a new copy.
 func (b *balancer) planMoveFrom(from *disk, pick func(from, to *disk) *movableCopy) (cluster.ViewMove, bool) {
-	var targets []*disk
-	for _, d := range b.disks {
-		if d.diskType == from.diskType && d == b.emptiestDisk(d.node.ID, d.diskType, from) {
-			targets = append(targets, d)
-		}
-	}
-	slices.SortStableFunc(targets, func(x, y *disk) int { return cmp.Compare(x.fullnessWith(0), y.fullnessWith(0)) })
-	for _, to := range targets {
+	others := slices.DeleteFunc(slices.Clone(b.disks), func(d *disk) bool {
+		isSource := d.node == from.node && d.fs == from.fs
+		return d.diskType != from.diskType || isSource || d != b.emptiestDisk(d.node.ID, d.diskType, from)
+	})
+	slices.SortStableFunc(others, func(x, y *disk) int { return cmp.Compare(x.fullnessWith(0), y.fullnessWith(0)) })
+	for _, to := range others {
 		if c := pick(from, to); c != nil {
 			return b.recordMove(c, from, to), true
 		}
@@ -451,14 +434,19 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 		return nil
 	}
 	minMoveBytes := min(b.settings.VolumeLimit/minMoveDivisor, minGapBytes)
-	wholeCopiesStay := b.shardsWillEvenOut(imbalance, from, to)
+	// Open volumes leave such a difference, and their shards will even it out.
+	allGoIntoShards := b.settings.IntoShards && len(b.settings.Collections) == 0
+	isPassing := allGoIntoShards && gapBytes < 2*b.volumeLimit(from) && imbalance < to.fullnessWith(0)
+	suits := func(c *movableCopy) bool {
+		overshoots := c.size > gapBytes && !halvesImbalance(c.size, from, to)
+		awaitsShards := isPassing && c.vol.Entry.Coding == nil
+		return !c.moved && !c.vol.MovedRecently && !overshoots && !awaitsShards
+	}
 	bestBenefit, suitableBytes := 0.0, int64(0)
 	copies := from.largestFirst()
 	for i := 0; i < len(copies) && copies[i].size >= minMoveBytes; i++ {
 		c := &copies[i]
-		overshoots := c.size > gapBytes && !halvesImbalance(c.size, from, to)
-		awaitsShards := wholeCopiesStay && c.vol.Entry.Coding == nil
-		if c.hasJustMoved() || overshoots || awaitsShards {
+		if !suits(c) {
 			continue
 		}
 		suitableBytes += c.size
@@ -472,18 +460,6 @@ func (b *balancer) pickForBalance(from, to *disk) (best *movableCopy) {
 	return best
 }
 
-// shardsWillEvenOut reports whether the imbalance between two disks will end without moves. Open volumes leave a small
-// imbalance, which ends when they go into shards.
-func (b *balancer) shardsWillEvenOut(imbalance float64, from, to *disk) bool {
-	allGoIntoShards := b.settings.IntoShards && len(b.settings.Collections) == 0
-	isUnderTwoVolumes := bytesToEqualize(imbalance, from, to) < 2*b.volumeLimit(from)
-	isUnderTwiceAsFull := imbalance < to.fullnessWith(0)
-	return allGoIntoShards && isUnderTwoVolumes && isUnderTwiceAsFull
-}
-
-// hasJustMoved reports whether a copy of the same volume moves in this plan, or has moved recently.
-func (c *movableCopy) hasJustMoved() bool { return c.moved || c.vol.MovedRecently }
-
 // bytesToEqualize returns how many bytes must move to end an imbalance between two disks.
 func bytesToEqualize(imbalance float64, from, to *disk) int64 {
 	closedByOneByte := 1/from.capacity() + 1/to.capacity()
@@ -495,9 +471,7 @@ func bytesToEqualize(imbalance float64, from, to *disk) int64 {
 func halvesImbalance(n int64, from, to *disk) bool {
 	most, least := from.fullnessWith(0), to.fullnessWith(0)
 	fromAfter, toAfter := from.fullnessWith(-n), to.fullnessWith(n)
-	isHalved := math.Abs(fromAfter-toAfter) <= (most-least)/2
-	staysInRange := fromAfter >= least && toAfter <= most
-	return isHalved && staysInRange
+	return math.Abs(fromAfter-toAfter) <= (most-least)/2 && fromAfter >= least && toAfter <= most
 }
 
 // moveBenefit rates a move of c between two disks that would be equally full once gapBytes have moved. The benefit is
@@ -532,22 +506,14 @@ func (b *balancer) isBarred(from *disk, s *candidate) bool {
 	return barred
 }
 
-// mayMove reports whether c may move between two disks. Each volume moves at most once.
+// mayMove reports whether c may move between two disks. Each volume moves at most once. The
+// other disk must not become nearly full, unless it stays less full than this one. It must also keep the space
+// for another volume, or the next uploads would fill it and send a copy back; and that for repairs.
 func (b *balancer) mayMove(c *movableCopy, from, to *disk) bool {
-	if c.hasJustMoved() {
-		return false
-	}
-	hasRoom := from.fs == to.fs || b.fitsOnTarget(c, from, to)
-	return hasRoom && b.mayHoldInstead(to.node, c)
-}
-
-// fitsOnTarget reports whether the target disk has room for the copy c. The target must not become nearly full, unless
-// it ends up no fuller than the source. It must also keep the space for repairs, and for another volume: otherwise the
-// next uploads would fill it, and send a copy back.
-func (b *balancer) fitsOnTarget(c *movableCopy, from, to *disk) bool {
-	maxUsedShare := max(highWatermark, from.fsUsageWith(-c.size))
-	bytesToKeepFree := max(c.size, to.fs.largestCopy) + b.forRepairs[to.node]
-	return to.fsUsageWith(c.size) <= maxUsedShare && to.spareWith(c.size+c.indexBytes) >= bytesToKeepFree
+	kept := max(c.size, to.fs.largestCopy) + b.forRepairs[to.node]
+	usage, usageLimit := to.fsUsageWith(c.size), max(highWatermark, from.fsUsageWith(-c.size))
+	fits := usage <= usageLimit && to.spareWith(c.size+c.indexBytes) >= kept
+	return !c.moved && !c.vol.MovedRecently && (from.fs == to.fs || fits) && b.mayHoldInstead(to.node, c)
 }
 
 // mayHoldInstead reports whether the copy c may move to node s: the volume's placement must
@@ -619,38 +585,31 @@ func (b *balancer) markMoved(e *volume.Entry) {
 
 // fullnessByType returns, for each disk type, the emptiest and the fullest node and disk.
 func (b *balancer) fullnessByType() (out []cluster.ViewSpread) {
-	byType := map[volume.DiskType][]*disk{}
+	type total struct{ held, room float64 }
+	nodes := map[volume.DiskType]map[volume.NodeID]*total{}
+	disks := map[volume.DiskType][]cluster.ViewFullness{}
 	for _, d := range b.disks {
-		byType[d.diskType] = append(byType[d.diskType], d)
+		if nodes[d.diskType] == nil {
+			nodes[d.diskType] = map[volume.NodeID]*total{}
+		}
+		t := nodes[d.diskType][d.node.ID]
+		if t == nil {
+			t = &total{}
+			nodes[d.diskType][d.node.ID] = t
+		}
+		t.held += float64(d.volumeBytes)
+		t.room += d.capacity()
+		ofDisk := cluster.ViewFullness{Node: d.node.ID, Dir: d.dirs[0].Dir, Full: d.fullnessWith(0)}
+		disks[d.diskType] = append(disks[d.diskType], ofDisk)
 	}
-	for kind, disks := range byType {
-		out = append(out, cluster.ViewSpread{
-			Disk:  kind,
-			Nodes: fullnessRange(fullnessOfNodes(disks)),
-			Disks: fullnessRange(fullnessOfDisks(disks)),
-		})
+	for kind, totals := range nodes {
+		var all []cluster.ViewFullness
+		for id, t := range totals {
+			all = append(all, cluster.ViewFullness{Node: id, Full: t.held / t.room})
+		}
+		out = append(out, cluster.ViewSpread{Disk: kind, Nodes: fullnessRange(all), Disks: fullnessRange(disks[kind])})
 	}
 	slices.SortFunc(out, func(a, b cluster.ViewSpread) int { return cmp.Compare(a.Disk, b.Disk) })
-	return out
-}
-
-func fullnessOfDisks(disks []*disk) (out []cluster.ViewFullness) {
-	for _, d := range disks {
-		out = append(out, cluster.ViewFullness{Node: d.node.ID, Dir: d.dirs[0].Dir, Full: d.fullnessWith(0)})
-	}
-	return out
-}
-
-// fullnessOfNodes returns for each node how full its disks among these are together, in no order.
-func fullnessOfNodes(disks []*disk) (out []cluster.ViewFullness) {
-	held, capacity := map[volume.NodeID]float64{}, map[volume.NodeID]float64{}
-	for _, d := range disks {
-		held[d.node.ID] += float64(d.volumeBytes)
-		capacity[d.node.ID] += d.capacity()
-	}
-	for id := range held {
-		out = append(out, cluster.ViewFullness{Node: id, Full: held[id] / capacity[id]})
-	}
 	return out
 }
 
@@ -680,47 +639,37 @@ func PendingWork(v View, settings Settings) (repair, drain bool) {
 	p := newPlanner(v, settings)
 	for vol := range v.eachVolume {
 		if !p.needsNothing(vol) {
-			work := p.pendingWork(vol)
-			repair = repair || work == pendingRepair
-			drain = drain || work == pendingDrain
+			r, d := p.pendingWork(vol)
+			repair = repair || r
+			drain = drain || d
 		}
 	}
 	return repair, drain
 }
 
-// pendingKind is the work on one volume that moves for balance wait for.
-type pendingKind int
-
-const (
-	pendingNothing pendingKind = iota
-	pendingRepair
-	pendingDrain
-)
-
-// pendingWork says whether moves for balance have to wait for a repair of vol, for a drain, or for nothing. They wait
-// while vol is getting a new copy for one of these, could get one now, or may soon need one.
-func (p *planner) pendingWork(vol *Volume) pendingKind {
+// pendingWork is PendingWork for one volume: it reports whether vol is getting a new copy, or could get one now. That
+// is a drain if one of its copies is being drained, and otherwise a repair, unless the copy only moves for balance.
+func (p *planner) pendingWork(vol *Volume) (repair, drain bool) {
 	e := vol.Entry
-	holders := slices.Concat(e.InSync, e.Joining)
 	isGivenUp := func(h volume.Holder) bool { return p.willNotReturn(vol, h) || vol.isBad(h) }
-	remaining := slices.DeleteFunc(holders, isGivenUp)
+	remaining := slices.DeleteFunc(slices.Concat(e.InSync, e.Joining), isGivenUp)
 	isDown := func(h volume.Holder) bool { return !p.isAlive(h) }
 	isDrained := func(h volume.Holder) bool { return p.beingDrained(vol, h) }
 	switch {
 	case e.Unsure, e.Adopting(): // its copies are not settled yet, so moves wait as for a repair
-		return pendingRepair
+		return true, false
 	case isNewOrExpired(e): // such a volume is not repaired
-		return pendingNothing
+		return false, false
 	case slices.ContainsFunc(remaining, isDown): // that copy will be back or be replaced
-		return pendingRepair
+		return true, false
 	case !p.getsNewCopy(vol, remaining):
-		return pendingNothing
+		return false, false
 	case slices.ContainsFunc(remaining, isDrained):
-		return pendingDrain
+		return false, true
 	case len(e.Leaving) > 0 && !isChangingReplication(e): // the new copy only serves a move for balance
-		return pendingNothing
+		return false, false
 	}
-	return pendingRepair
+	return true, false
 }
 
 // getsNewCopy reports whether vol is getting a new copy, or could get one now: one of holders is catching up, or too

@@ -147,7 +147,6 @@ func (c *candidates) countVolume(vol *Volume) {
 	}
 }
 
-// countCopyInSync adds the copy in sync h of vol to the load of its node s.
 func (c *candidates) countCopyInSync(s *candidate, vol *Volume, h volume.Holder) {
 	e := vol.Entry
 	s.copies++
@@ -214,8 +213,9 @@ func ChooseNodes(v View, req GrowRequest) ([]volume.NodeID, error) {
 	return newCandidates(v).chooseNodes(req)
 }
 
-// chooseNodes picks the nodes for one new volume, the primary first; see ChooseNodes. It tries the roomiest nodes,
-// then those with spare space, then all with a free slot. Last it tries fewer nodes than the placement asks for.
+// chooseNodes picks the nodes for one new volume, the primary first; see ChooseNodes. It tries
+// the roomiest nodes, those with spare space, then all nodes with a free slot, then fewer nodes than the placement
+// asks for if the others are only down.
 func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	if nodes := c.findFullLayout(req, c.roomiestFor(req.Spec)); nodes != nil {
 		return nodes, nil
@@ -228,36 +228,24 @@ func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	if nodes := c.findFullLayout(req, hasSlot); nodes != nil {
 		return nodes, nil
 	}
-	if nodes := c.chooseFewerNodes(req, hasSlot); nodes != nil {
-		return nodes, nil
+	// If the nodes that are up would do but for their free slots, a node that is down helps only if it brings a slot.
+	othersAreFull := c.findFullLayout(req, (*candidate).acceptsCopies) != nil
+	availableLater := func(s *candidate) bool {
+		return hasSlot(s) || !s.Alive && s.isStaying() && (!othersAreFull || s.mayReturnWithRoom(req.Spec.Disk))
+	}
+	if c.findFullLayout(req, availableLater) != nil {
+		if nodes := c.findPartialLayout(req, hasSlot, availableLater); nodes != nil {
+			return nodes, nil
+		}
 	}
 	return nil, c.errNoLayout(req)
-}
-
-// chooseFewerNodes picks fewer nodes for a new volume than its placement asks for, the primary first. It returns nil
-// unless nodes that are down now could take the other copies later, and enough nodes are usable now for req.
-func (c *candidates) chooseFewerNodes(req GrowRequest, usable func(*candidate) bool) []volume.NodeID {
-	// If the nodes that are up would do but for their free slots, a node that is down helps only if it brings a slot.
-	lacksOnlyRoom := c.findFullLayout(req, (*candidate).acceptsCopies) != nil
-	availableLater := func(s *candidate) bool {
-		mayReturn := !s.Alive && s.isStaying()
-		if lacksOnlyRoom {
-			mayReturn = mayReturn && s.mayReturnWithRoom(req.Spec.Disk)
-		}
-		return usable(s) || mayReturn
-	}
-	if c.findFullLayout(req, availableLater) == nil {
-		return nil
-	}
-	return c.findPartialLayout(req, usable, availableLater)
 }
 
 // mayReturnWithRoom reports whether a node that is down may have a free slot when it is back. Its last report decides.
 // Without a report, a node that is a whole host counts as having room. A node that is one disk of a host does not,
 // because by default its store refuses uploads that get a single copy.
 func (s *candidate) mayReturnWithRoom(disk volume.DiskType) bool {
-	isUnreportedHost := len(s.Disks) == 0 && !s.OnDisk
-	return s.freeSlots[disk] > 0 || isUnreportedHost
+	return s.freeSlots[disk] > 0 || len(s.Disks) == 0 && !s.OnDisk
 }
 
 // findFullLayout returns a node for every copy that the placement of req asks for, the primary first, or nil
@@ -314,9 +302,7 @@ func (r GrowRequest) preferRequester(primaries []*candidate) {
 	}
 	best, requester := primaries[0], primaries[i]
 	allGetACopy := len(primaries) == r.Spec.Placement.Copies()
-	isEquallyLoaded := compareForPrimary(best, requester) == 0
-	spreadsSpecEqually := allGetACopy && best.specCopies == requester.specCopies
-	if isEquallyLoaded || spreadsSpecEqually {
+	if compareForPrimary(best, requester) == 0 || allGetACopy && best.specCopies == requester.specCopies {
 		copy(primaries[1:i+1], primaries[:i])
 		primaries[0] = requester
 	}
@@ -343,14 +329,17 @@ func pickDistinct(
 // usable nodes as can be part of a full layout once the nodes that are availableLater are back. It returns nil
 // if these are too few for req.
 func (c *candidates) findPartialLayout(req GrowRequest, usable, availableLater func(*candidate) bool) []volume.NodeID {
+	var nodes []volume.NodeID
+	p := req.Spec.Placement
+	fits := func(nodes []volume.NodeID) bool {
+		return slices.ContainsFunc(nodes, func(anchor volume.NodeID) bool {
+			return c.fitsAround(p, nodes, anchor) && c.hasLayoutAround(p, anchor, availableLater)
+		})
+	}
 	nodesByLoad := slices.Clone(c.all)
 	c.sortNodes(nodesByLoad, compareForPrimary)
-	var nodes []volume.NodeID
 	for _, s := range nodesByLoad {
-		if wouldBePrimary := len(nodes) == 0; wouldBePrimary && !req.allowsPrimary(s) {
-			continue
-		}
-		if usable(s) && c.isStartOfLayout(req.Spec.Placement, append(nodes, s.ID), availableLater) {
+		if usable(s) && (len(nodes) > 0 || req.allowsPrimary(s)) && fits(append(nodes, s.ID)) {
 			nodes = append(nodes, s.ID)
 		}
 	}
@@ -358,14 +347,6 @@ func (c *candidates) findPartialLayout(req GrowRequest, usable, availableLater f
 		return nil
 	}
 	return nodes
-}
-
-// isStartOfLayout reports whether nodes are part of a full layout of p on the usable nodes, with its primary in the
-// rack of one of them.
-func (c *candidates) isStartOfLayout(p volume.Placement, nodes []volume.NodeID, usable func(*candidate) bool) bool {
-	return slices.ContainsFunc(nodes, func(anchor volume.NodeID) bool {
-		return c.fitsAround(p, nodes, anchor) && c.hasLayoutAround(p, anchor, usable)
-	})
 }
 
 // fitsPlacement reports whether nodes can be part of a full layout of p.
@@ -382,7 +363,7 @@ func (c *candidates) fitsAround(p volume.Placement, nodes []volume.NodeID, ancho
 	if center == nil {
 		return false
 	}
-	inAnchorRack, racksSeen, dcsSeen := 0, map[string]bool{}, map[string]bool{}
+	inAnchorRack, racks, dcs := 0, map[string]bool{}, map[string]bool{}
 	for _, id := range nodes {
 		s := c.byID[id]
 		switch {
@@ -391,14 +372,13 @@ func (c *candidates) fitsAround(p volume.Placement, nodes []volume.NodeID, ancho
 		case s.zone() == center.zone():
 			inAnchorRack++
 		case s.DataCenter == center.DataCenter:
-			racksSeen[s.Rack] = true
+			racks[s.Rack] = true
 		default:
-			dcsSeen[s.DataCenter] = true
+			dcs[s.DataCenter] = true
 		}
 	}
-	oneCopyInEach := len(racksSeen)+len(dcsSeen) == len(nodes)-inAnchorRack
-	isWithinPlacement := inAnchorRack <= 1+otherNodes && len(racksSeen) <= otherRacks && len(dcsSeen) <= otherDCs
-	return oneCopyInEach && isWithinPlacement
+	oneCopyInEach := len(racks)+len(dcs) == len(nodes)-inAnchorRack
+	return oneCopyInEach && inAnchorRack <= 1+otherNodes && len(racks) <= otherRacks && len(dcs) <= otherDCs
 }
 
 // canCompleteLayout reports whether other usable nodes make a full layout of p with nodes.
@@ -414,20 +394,20 @@ func (c *candidates) canCompleteLayout(p volume.Placement, nodes []volume.NodeID
 // other data centers.
 func (c *candidates) hasLayoutAround(p volume.Placement, anchor volume.NodeID, usable func(*candidate) bool) bool {
 	center := c.byID[anchor]
-	inAnchorRack, racksSeen, dcsSeen := 0, map[string]bool{}, map[string]bool{}
+	inAnchorRack, racks, dcs := 0, map[string]bool{}, map[string]bool{}
 	for _, s := range c.all {
 		switch {
 		case !usable(s):
 		case s.zone() == center.zone():
 			inAnchorRack++
 		case s.DataCenter == center.DataCenter:
-			racksSeen[s.Rack] = true
+			racks[s.Rack] = true
 		default:
-			dcsSeen[s.DataCenter] = true
+			dcs[s.DataCenter] = true
 		}
 	}
 	otherDCs, otherRacks, otherNodes := p.Digits()
-	return inAnchorRack >= 1+otherNodes && len(racksSeen) >= otherRacks && len(dcsSeen) >= otherDCs
+	return inAnchorRack >= 1+otherNodes && len(racks) >= otherRacks && len(dcs) >= otherDCs
 }
 
 // chooseExtraNode finds a node for one more copy of a volume that has copies on nodes. It prefers a node with which the
@@ -444,13 +424,11 @@ func (c *candidates) chooseExtraNode(
 		if !eligible(s) || hasFilesOfVolume || !isBetter(s, best) {
 			continue
 		}
-		withThisNode := append(slices.Clip(nodes), s.ID)
-		if !c.fitsPlacement(spec.Placement, withThisNode) {
-			continue
-		}
-		if isLastCopy || c.canCompleteLayout(spec.Placement, withThisNode, eligible) {
+		switch with := append(slices.Clip(nodes), s.ID); {
+		case !c.fitsPlacement(spec.Placement, with):
+		case isLastCopy || c.canCompleteLayout(spec.Placement, with, eligible):
 			best = s
-		} else if isBetter(s, bestDeadEnd) {
+		case isBetter(s, bestDeadEnd):
 			bestDeadEnd = s
 		}
 	}
@@ -524,14 +502,13 @@ func (c *candidates) errNoLayout(req GrowRequest) error {
 	case c.findFullLayout(req, (*candidate).acceptsCopies) == nil:
 		return fmt.Errorf("%w: placement %s needs %s; %s", kind, placement, describePlacement(placement), allNodesText)
 	}
-	var whyNodesAreFull []string // the ready nodes suit the placement, so what they lack is free slots
+	var whyFull []string // the ready nodes suit the placement, so what they lack is free slots
 	for _, s := range c.all {
 		if s.acceptsCopies() && !s.hasFreeSlot(req.Spec.Disk) {
-			whyNodesAreFull = append(whyNodesAreFull, fmt.Sprintf("node %s: %s", s.ID, s.whyFull(req.Spec.Disk)))
+			whyFull = append(whyFull, fmt.Sprintf("node %s: %s", s.ID, s.whyFull(req.Spec.Disk)))
 		}
 	}
-	return fmt.Errorf("%w: a new volume with placement %s does not fit; %s",
-		kind, placement, strings.Join(whyNodesAreFull, "; "))
+	return fmt.Errorf("%w: a new volume with placement %s does not fit; %s", kind, placement, strings.Join(whyFull, "; "))
 }
 
 // nodeTally counts the nodes by what they can do for one request.
@@ -542,7 +519,6 @@ type nodeTally struct {
 	zones        map[zone]int // of those that are ready
 }
 
-// tallyNodes counts the nodes for the message of errNoLayout. Each is counted under the first case that applies.
 func (c *candidates) tallyNodes(req GrowRequest) nodeTally {
 	n := nodeTally{zones: map[zone]int{}}
 	for _, s := range c.all {
@@ -587,12 +563,7 @@ func (n nodeTally) describeOthers() string {
 func (c *candidates) shortageKind(req GrowRequest) error {
 	disk := req.Spec.Disk
 	availableLater := func(s *candidate) bool { return s.mayBecomeReady() || s.hasFreeSlot(disk) }
-	mayHaveDiskType := func(s *candidate) bool {
-		if s.Replaced {
-			return false
-		}
-		return !s.Ready || s.hasDirOfType(disk) // the disks of a node that is not ready are not known
-	}
+	mayHaveDiskType := func(s *candidate) bool { return !s.Replaced && (!s.Ready || s.hasDirOfType(disk)) }
 	switch {
 	case len(c.all) == 0, c.hasUnknownLocation(), c.findFullLayout(req, availableLater) != nil:
 		return ErrAway
@@ -664,9 +635,13 @@ func describePlacement(p volume.Placement) string {
 func PlaceVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 	c := newCandidates(v)
 	routes := routeCounts{}
-	for _, e := range v.openVolumes(req.Spec) {
+	for _, e := range v.openVolumes(req.Spec) { // nodes with few open volumes of this spec are chosen first
 		routes.add(e)
-		c.countSpecCopies(e)
+		for _, h := range e.InSync {
+			if s := c.byID[h.Node]; s != nil {
+				s.specCopies++
+			}
+		}
 	}
 	var out [][]volume.NodeID
 	for len(out) < n {
@@ -678,33 +653,16 @@ func PlaceVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 			break
 		}
 		if hasRoutes(req.Spec) && len(nodes) == 2 {
-			r := c.rarerRoute(req, nodes, routes)
-			routes[r]++
-			nodes = []volume.NodeID{r.primary, r.follower}
+			reverseIsRarer := routes.surplus(route{req.Spec, nodes[0], nodes[1]}) > 0
+			if reverseIsRarer && req.allowsPrimary(c.byID[nodes[1]]) {
+				slices.Reverse(nodes)
+			}
+			routes[route{req.Spec, nodes[0], nodes[1]}]++
 		}
 		c.reserveVolume(nodes, req.Spec.Disk)
 		out = append(out, nodes)
 	}
 	return out, nil
-}
-
-// countSpecCopies counts the copies of e, an open volume of the planned spec. Nodes with few of these are chosen first.
-func (c *candidates) countSpecCopies(e *volume.Entry) {
-	for _, h := range e.InSync {
-		if s := c.byID[h.Node]; s != nil {
-			s.specCopies++
-		}
-	}
-}
-
-// rarerRoute returns the route for a new volume on a pair of nodes. The first node leads, unless fewer volumes have the
-// reverse route, and req allows the second node as the primary.
-func (c *candidates) rarerRoute(req GrowRequest, pair []volume.NodeID, routes routeCounts) route {
-	r := route{req.Spec, pair[0], pair[1]}
-	if routes.surplus(r) > 0 && req.allowsPrimary(c.byID[r.follower]) {
-		return r.reversed()
-	}
-	return r
 }
 
 // openVolumes lists the open volumes of spec, at rest or not, in no order.

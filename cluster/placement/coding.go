@@ -34,16 +34,12 @@ type CodeSettings struct {
 // isTooSoon reports whether vol has to wait before it goes into shards, because an attempt has lately failed. An
 // operator's request does not wait.
 func (c CodeSettings) isTooSoon(vol *Volume) bool {
-	if vol.Entry.Coding != nil || vol.hasOperatorsMark() {
-		return false
-	}
-	return c.InBackoff != nil && c.InBackoff(vol.Entry.Volume)
+	return vol.Entry.Coding == nil && !vol.hasOperatorsMark() && c.InBackoff != nil && c.InBackoff(vol.Entry.Volume)
 }
 
 // appliesTo reports whether the volumes of a collection go into shards automatically.
 func (c CodeSettings) appliesTo(collection string) bool {
-	isSelected := len(c.Collections) == 0 || slices.Contains(c.Collections, collection)
-	return c.IdleAfter > 0 && isSelected
+	return c.IdleAfter > 0 && (len(c.Collections) == 0 || slices.Contains(c.Collections, collection))
 }
 
 const (
@@ -105,7 +101,7 @@ func PlanConversions(v View, settings Settings, code CodeSettings) (out Conversi
 		case load.allows(p, vol, step.Change.Next):
 			load.add(step.Change.Next)
 			p.reserveShards(step.Change.Next)
-			if goesIntoShards := vol.Entry.Coding == nil; goesIntoShards {
+			if vol.Entry.Coding == nil { // it goes into shards
 				code.AwaitsRoom = true // its whole copies will be shed, and later volumes can wait for that room
 			}
 			out.Steps = append(out.Steps, step)
@@ -141,8 +137,7 @@ func (l conversionLoad) isAtLimit(h volume.Holder) bool {
 // too many conversions, and for nodes that are too busy to build a new copy. The exception is a volume on a disk that
 // is short of room (pressed): if no other conversion runs, it goes into shards at once.
 func (l conversionLoad) allows(p *planner, vol *Volume, next volume.Entry) bool {
-	isOnlyConversion, goesIntoShards := len(l.byNode) == 0, vol.Entry.Coding == nil
-	if isOnlyConversion && goesIntoShards && p.isPressed(vol) {
+	if len(l.byNode) == 0 && vol.Entry.Coding == nil && p.isPressed(vol) {
 		return true
 	}
 	if l.repairing || slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), l.isAtLimit) {
@@ -173,7 +168,7 @@ func (p *planner) reserveShards(next volume.Entry) {
 	for i, h := range slices.Concat(next.InSync, next.Joining) { // beginEncoding lists the parts in this order
 		s := p.byID[h.Node]
 		s.incoming += bytesPerShard * int64(bits.OnesCount32(c.Parts[i].Shards))
-		if isNewCopy := NeedsCopyID(h); isNewCopy {
+		if NeedsCopyID(h) { // it is a new copy
 			s.copies++
 			s.joining++
 		}
@@ -193,10 +188,7 @@ func (p *planner) workUnderWay(v View) (conversions map[volume.NodeID]int, repai
 	for vol := range v.eachVolume {
 		switch e := vol.Entry; {
 		case !vol.isConverting():
-			mayBeRepaired := e.State != volume.StateNew && !vol.atRest
-			if !repairing && mayBeRepaired { // one such volume is enough
-				repairing = p.isCatchingUp(vol)
-			}
+			repairing = repairing || e.State != volume.StateNew && !vol.atRest && p.isCatchingUp(vol)
 		case !p.conversionHalted(vol):
 			for _, h := range slices.Concat(e.InSync, e.Joining) {
 				conversions[h.Node]++
@@ -213,8 +205,7 @@ func (p *planner) countStuckShards(v View) (stuck int, first string) {
 		if !isInShards(vol.Entry) || vol.Entry.State == volume.StateNew || vol.atRest {
 			continue
 		}
-		// A volume with too few shards for a rebuild does not count, since no further node would help it.
-		if why := p.whyShardsStuck(vol); why != "" && p.canRebuildShards(vol) {
+		if why := p.whyShardsStuck(vol); why != "" && p.canRebuildShards(vol) { // otherwise no further node would help
 			stuck++
 			first = cmp.Or(first, fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why))
 		}
@@ -233,12 +224,8 @@ func (p *planner) conversionCandidates(code CodeSettings) (volumes []*Volume) {
 		}
 	}
 	slices.SortFunc(volumes, func(a, b *Volume) int {
-		return cmp.Or(
-			trueFirst(a.hasOperatorsMark(), b.hasOperatorsMark()),
-			cmp.Compare(pressure[b], pressure[a]),
-			cmp.Compare(b.sinceLastUpload(), a.sinceLastUpload()),
-			cmp.Compare(a.Entry.Volume, b.Entry.Volume),
-		)
+		return cmp.Or(trueFirst(a.hasOperatorsMark(), b.hasOperatorsMark()), cmp.Compare(pressure[b], pressure[a]),
+			cmp.Compare(b.sinceLastUpload(), a.sinceLastUpload()), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
 	})
 	return volumes
 }
@@ -282,13 +269,9 @@ func clearFormStep(vol *Volume, why string) Step {
 	return changeStep(vol.Entry, next, "it is no longer marked for conversion: "+why)
 }
 
-// isStalled reports whether copy h makes no progress: it is bad, or reports that it is stalled or has a coding error.
 func (vol *Volume) isStalled(h volume.Holder) bool {
-	if vol.isBad(h) {
-		return true
-	}
 	r := vol.exactReport(h)
-	return r != nil && (r.Stalled || r.CodingErr != "")
+	return vol.isBad(h) || r != nil && (r.Stalled || r.CodingErr != "")
 }
 
 // conversionHalted reports whether a conversion is stuck, so that other conversions must not wait for it. That
@@ -314,11 +297,9 @@ func WhyNotConverted(v View, settings Settings, code CodeSettings, id volume.ID)
 		return "there is no such volume", false
 	}
 	_, blocker := newPlanner(v, settings).planConversion(vol, code)
-	if !blocker.blocks() {
-		return "", true
-	}
-	isSelected := vol.hasOperatorsMark() || code.appliesTo(vol.Entry.Spec.Collection)
-	return blocker.why, vol.Entry.Coding == nil && isSelected
+	e := vol.Entry
+	selected := e.Coding == nil && (e.Form != "" || code.appliesTo(e.Spec.Collection))
+	return blocker.why, selected || !blocker.blocks()
 }
 
 // AdoptedFirst is the reason given for a volume that has yet to be adopted.
@@ -334,24 +315,26 @@ func SetForm(
 	p := newPlanner(v, settings)
 	err = forEachVolume(v, ids, func(vol *Volume) (refused string) {
 		e := vol.Entry
-		marked := *e
-		marked.Form = requestedForm(e, undo)
-		step, blocker := p.planConversion(vol.withEntry(&marked), code)
-		neverInShards := blocker.permanent && !undo
+		desired := *e
+		desired.Form = requestedForm(e, undo)
+		marked := *vol
+		marked.Entry = &desired
 		explanation := cluster.Explanation{Entry: *e}
+		s, blocker := p.planConversion(&marked, code)
+		impossible := blocker.permanent && !undo
 		switch {
 		case e.Adopting():
-			explanation.Next, explanation.Why = &marked, AdoptedFirst
+			explanation.Next, explanation.Why = &desired, AdoptedFirst
 		case !blocker.blocks():
-			explanation.Next, explanation.Why = &step.Change.Next, step.Reason
-		case neverInShards && !skipImpossible:
+			explanation.Next, explanation.Why = &s.Change.Next, s.Reason
+		case impossible && !skipImpossible:
 			return blocker.why
 		default:
 			explanation.Waits = []string{blocker.why}
 		}
 		out = append(out, explanation)
-		if marked.Form != e.Form && !neverInShards {
-			changes = append(changes, catalog.Change{Version: e.Version, Next: marked})
+		if desired.Form != e.Form && !impossible {
+			changes = append(changes, catalog.Change{Version: e.Version, Next: desired})
 		}
 		return ""
 	})
@@ -359,13 +342,6 @@ func SetForm(
 		return nil, nil, err
 	}
 	return changes, out, nil
-}
-
-// withEntry returns a copy of vol that has the entry e, to try out what would be planned for it.
-func (vol *Volume) withEntry(e *volume.Entry) *Volume {
-	trial := *vol
-	trial.Entry = e
-	return &trial
 }
 
 // requestedForm returns the mark that e gets when an operator asks for shards, or with undo for whole copies.
@@ -435,12 +411,11 @@ func (vol *Volume) whyLeaveShards(code CodeSettings) string {
 	if !isReported || !compactsAutomatically || e.Coding.Stage != volume.CodingDone {
 		return ""
 	}
-	hasEnoughGarbage := code.Garbage.IsDue(vol)
-	getsCompacted := r.Compacting || hasEnoughGarbage || vol.needsRewriteForSpace(code.Garbage.Threshold)
-	if getsCompacted && code.CanRewrite {
+	isDue := code.Garbage.IsDue(vol)
+	if code.CanRewrite && (r.Compacting || isDue || vol.needsRewriteForSpace(code.Garbage.Threshold)) {
 		return "" // it is compacted straight from its shards, which writes less
 	}
-	if hasEnoughGarbage {
+	if isDue {
 		return fmt.Sprintf("%.0f%% of it is deleted and replaced files, so it needs compaction", 100*vol.GarbageShare())
 	}
 	tailBytes := r.Size - e.Coding.End

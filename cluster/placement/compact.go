@@ -18,12 +18,10 @@ func (vol *Volume) GarbageShare() float64 {
 }
 
 // HasDeadDamage reports whether the primary has a damaged record that no copy can repair and no file needs. A
-// compaction removes such a record. It returns false while a file needs another damaged record, because a compaction is
-// of no use then.
+// compaction removes such a record, but is of no use while a file needs another damaged record. Then it returns false.
 func (vol *Volume) HasDeadDamage() bool {
 	r := vol.reportFrom(vol.Entry.Primary)
-	isOfPresentFiles := r != nil && r.Generation == vol.Entry.Generation
-	return isOfPresentFiles && r.DeadDamage > 0 && r.BadFiles == ""
+	return r != nil && r.DeadDamage > 0 && r.BadFiles == "" && r.Generation == vol.Entry.Generation
 }
 
 // hasUnnamedDamage reports whether the primary has damage that no copy can repair, and that is not known to be in any
@@ -69,11 +67,17 @@ func (d *draft) clearWayForCompaction() {
 // compaction has to be copied whole (rule R13). Some damaged volumes need no garbage, see wantsCompaction. A volume
 // that HasDeadDamage may also lack copies.
 func Compactable(v View, share float64) []Volume {
-	c := newCandidates(v)
-	awaitsDrop := c.volumesAwaitingDrop(v.Strays)
+	s := newCandidates(v)
+	awaitsDrop := map[volume.ID]bool{}
+	for _, c := range v.Strays {
+		isFormerCopy := !c.Report.IsForeign() && !c.EarlierLife // neither SeaweedFS's, nor from before a restore
+		if s.isNodeAlive(c.Node) && isFormerCopy && c.Report.State == volume.CopyHealthy {
+			awaitsDrop[c.Report.Volume] = true
+		}
+	}
 	var out []Volume
 	for vol := range v.eachVolume {
-		if vol.wantsCompaction(share, awaitsDrop) && vol.allCopiesStable(c) {
+		if vol.wantsCompaction(share, awaitsDrop) && vol.allCopiesStable(s) {
 			out = append(out, *vol)
 		}
 	}
@@ -81,19 +85,6 @@ func Compactable(v View, share float64) []Volume {
 		return cmp.Or(-cmp.Compare(a.GarbageShare(), b.GarbageShare()), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
 	})
 	return out
-}
-
-// volumesAwaitingDrop returns the volumes with a former copy that has yet to be dropped, for example after a move.
-func (c *candidates) volumesAwaitingDrop(strays []Stray) map[volume.ID]bool {
-	awaitsDrop := map[volume.ID]bool{}
-	for _, s := range strays {
-		isFormerCopy := !s.Report.IsForeign() && !s.EarlierLife // neither SeaweedFS's, nor from before a restore
-		canBeCompared := c.isNodeAlive(s.Node) && s.Report.State == volume.CopyHealthy
-		if isFormerCopy && canBeCompared {
-			awaitsDrop[s.Report.Volume] = true
-		}
-	}
-	return awaitsDrop
 }
 
 // wantsCompaction reports whether vol should be compacted now, because of damage or at least that share of garbage.
@@ -115,15 +106,14 @@ func (vol *Volume) wantsCompaction(share float64, awaitsDrop map[volume.ID]bool)
 func (vol *Volume) allCopiesStable(s *candidates) bool {
 	e := vol.Entry
 	lacksCopies := len(e.InSync) < e.Spec.Placement.Copies() && !vol.HasDeadDamage() // with such damage it may get none
-	if !isPlainAndChangeable(e) || len(e.Joining) > 0 || lacksCopies {
+	if e.Unsure || e.Coding != nil || !e.State.Changeable() || len(e.Joining) > 0 || lacksCopies {
 		return false
 	}
 	for _, h := range e.InSync {
 		if !s.isAlive(h) || !vol.isHealthy(h) {
 			return false
 		}
-		r := vol.reportFrom(h.Node)
-		if isUpToDate := r.Epoch == e.Epoch && r.Generation == e.Generation; !isUpToDate || r.Compacting {
+		if r := vol.reportFrom(h.Node); r.Epoch != e.Epoch || r.Generation != e.Generation || r.Compacting {
 			return false
 		}
 	}

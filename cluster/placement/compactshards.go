@@ -51,39 +51,32 @@ func PlanRewrites(v View, settings Settings, code CodeSettings, requestedShare f
 			NeedsSpace: vol.needsRewriteForSpace(code.Garbage.Threshold),
 			HasGarbage: p.isRewriteDue(vol, code, hasQueue),
 		}
+		isNecessary := r.Damaged || r.NeedsSpace
 		isRequested := vol.GarbageShare() > 0 && vol.GarbageShare() >= requestedShare
-		if r.isNecessary() || r.HasGarbage || isRequested {
-			p.completeRewrite(&r, vol, code, hasQueue)
-			out = append(out, r)
+		if !isNecessary && !r.HasGarbage && !isRequested {
+			continue
 		}
+		r.Waits = p.draftOf(vol).planRewrite(&r)
+		if r.MayNotFit || !p.shardsNeedNothing(vol) || vol.hasBadFiles() { // garbage alone is not worth that risk
+			r.HasGarbage = false
+		}
+		if vol.growsByRewrite() && !isNecessary {
+			p.restrainGrowingRewrite(&r, vol, code, hasQueue)
+		}
+		out = append(out, r)
 	}
 	slices.SortFunc(out, moreUrgentFirst)
 	return out
 }
 
-func (r *Rewrite) isNecessary() bool { return r.Damaged || r.NeedsSpace }
-
 // isRewriteDue reports whether vol, which is in shards, is to be rewritten now for its garbage. hasQueue reports
 // whether other volumes are on their way into shards.
 func (p *planner) isRewriteDue(vol *Volume, code CodeSettings, hasQueue func() bool) bool {
-	hasEnoughGarbage := code.Garbage.IsDue(vol) || p.isWorthRecoding(vol, code)
-	if !hasEnoughGarbage {
+	if !code.Garbage.IsDue(vol) && !p.isWorthRecoding(vol, code) {
 		return false
 	}
 	takesTheirRoom := vol.growsByRewrite() && hasQueue()
 	return !takesTheirRoom
-}
-
-// completeRewrite fills in how the rewrite r of vol is carried out, and what it waits for. If it is risky, garbage
-// alone no longer counts as a reason for it.
-func (p *planner) completeRewrite(r *Rewrite, vol *Volume, code CodeSettings, hasQueue func() bool) {
-	r.Waits = p.draftOf(vol).planRewrite(r)
-	if isRisky := r.MayNotFit || !p.shardsNeedNothing(vol) || vol.hasBadFiles(); isRisky {
-		r.HasGarbage = false
-	}
-	if vol.growsByRewrite() && !r.isNecessary() {
-		p.restrainGrowingRewrite(r, vol, code, hasQueue)
-	}
 }
 
 func moreUrgentFirst(a, b Rewrite) int {
@@ -96,24 +89,15 @@ func moreUrgentFirst(a, b Rewrite) int {
 	return cmp.Or(cmp.Compare(urgency(b), urgency(a)), cmp.Compare(a.Volume.Entry.Volume, b.Volume.Entry.Volume))
 }
 
-// restrainGrowingRewrite holds back a rewrite r whose copies take more room than the shards of vol. If the copies would
-// leave no room for new shards, garbage is no longer a reason for it. If vol is on a disk that is short of room
-// (pressed) and will get new shards, it also notes in r what the rewrite has to wait for. hasQueue reports whether
-// volumes are on their way into shards or out of them.
+// restrainGrowingRewrite holds back a rewrite r whose copies take more room than the shards of vol. Garbage is no
+// reason for r if the copies would leave no room for new shards. On a pressed disk, r may also have to wait.
 func (p *planner) restrainGrowingRewrite(r *Rewrite, vol *Volume, code CodeSettings, hasQueue func() bool) {
 	leavesRoom := p.leavesRoomForShards(vol, r.Order.Copies)
-	if !leavesRoom {
-		r.HasGarbage = false
-	}
+	r.HasGarbage = r.HasGarbage && leavesRoom
 	if p.returnsToShards(vol, code) && p.isPressed(vol) {
 		r.RunsAlone = p.uploadRoomFor(vol.Entry.Spec).isTight()
-		switch {
-		case hasQueue(): // their conversions need the room first
-			r.AwaitsShards = true
-		case leavesRoom: // it need not wait
-		case code.AwaitsRoom: // other work is freeing room
-			r.AwaitsShards = true
-		default:
+		r.AwaitsShards = hasQueue() || code.AwaitsRoom && !leavesRoom
+		if !leavesRoom && !r.AwaitsShards {
 			r.Waits = cmp.Or(r.Waits, "its copies would leave no room for its new shards")
 		}
 	}
@@ -140,8 +124,7 @@ func (vol *Volume) hasUnrepairableShards() bool {
 func (vol *Volume) needsRewriteForSpace(threshold float64) bool {
 	e := vol.Entry
 	cannotDecode := func(r *volume.CopyReport) bool { return r.CodingErr != "" }
-	decodingHasFailed := e.Coding.Stage == volume.CodingPlain && vol.anyReport(e.InSync, cannotDecode)
-	if decodingHasFailed && vol.GarbageShare() > 0 {
+	if e.Coding.Stage == volume.CodingPlain && vol.GarbageShare() > 0 && vol.anyReport(e.InSync, cannotDecode) {
 		return true
 	}
 	isOnFullDisk := func(r *volume.CopyReport) bool { return r.NoRoom }
@@ -162,12 +145,10 @@ func (vol *Volume) isWorthARewriteForSpace(threshold float64) bool {
 // is not one of them. If the rewrite cannot begin now, it returns the reason.
 func (d *draft) planRewrite(r *Rewrite) (waits string) {
 	e := d.vol.Entry
-	primary := d.vol.reportFrom(e.Primary)
-	leadsOrCompacts := primary != nil && (primary.Leads || primary.Compacting)
-	switch {
+	switch lead := d.vol.reportFrom(e.Primary); {
 	case !e.State.Changeable():
 		return fmt.Sprintf("it is read-only; weedd readonly --undo %d makes it writable", e.Volume)
-	case !d.primaryIsLive() || !leadsOrCompacts:
+	case !d.primaryIsLive() || lead == nil || !lead.Leads && !lead.Compacting:
 		return "it has no primary that accepts writes"
 	}
 	r.Order.MissingShards, waits = d.abandonedShards(r)
@@ -213,10 +194,12 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 			return 0, fmt.Sprintf("node %s may have good shards, and is down", h.Node)
 		case r == nil:
 			return 0, fmt.Sprintf("node %s has not reported its copy yet", h.Node)
-		case rw.Damaged && predatesEncoding(r, c): // it can catch up only from the damaged shards, so it is not awaited
+		case rw.Damaged && r.Epoch != 0 && r.Shards.Here == 0 && r.Size < c.End:
+			// An old, short copy without shards can catch up only from the damaged ones, so it is not awaited.
 		case slices.Contains(e.Joining, h) && !d.vol.isBad(h) && !r.Stalled:
 			return 0, fmt.Sprintf("the copy on node %s is joining", h.Node)
-		case hasShardsOfSameBytes(r, e):
+		case r.State != volume.CopyLost && r.Shards.End == c.End && r.Generation == e.Generation:
+			// Its shards were made from the same bytes as the entry's, so they count.
 			missing &^= r.Shards.Here & c.Shards(h.Copy)
 		}
 	}
@@ -224,8 +207,7 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 		return 0, fmt.Sprintf("only %d of its shards are available, and reading needs %d", availableShards, c.Data)
 	}
 	dir, isDirMissing := d.findMissingDir() // of any node, since no report says what a missing directory holds
-	notGivenUp := missing &^ declaredLost
-	dirMayHaveThem := isDirMissing && notGivenUp != 0
+	dirMayHaveThem := isDirMissing && missing&^declaredLost != 0
 	switch {
 	case dirMayHaveThem && rw.Damaged:
 		rw.Awaited = dir
@@ -234,17 +216,6 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 		return 0, ""
 	}
 	return missing, ""
-}
-
-// predatesEncoding reports whether r is of an old copy that has neither shards nor all the bytes that c encodes.
-func predatesEncoding(r *volume.CopyReport, c *volume.Coding) bool {
-	wasInUse := r.Epoch != 0
-	return wasInUse && r.Shards.Here == 0 && r.Size < c.End
-}
-
-// hasShardsOfSameBytes reports whether the copy r is not lost, and made its shards from the bytes that e encodes.
-func hasShardsOfSameBytes(r *volume.CopyReport, e *volume.Entry) bool {
-	return r.State != volume.CopyLost && r.Shards.End == e.Coding.End && r.Generation == e.Generation
 }
 
 // isDeclaredLost reports whether an operator has given the node up for good, with both weedd drain and weedd

@@ -44,10 +44,7 @@ func Conversions(v View, settings Settings, code CodeSettings) (out []Conversion
 // its Reason. That of a read-only copy counts only with a coding error.
 func reportsShardWork(c Copy) bool {
 	r := c.Report
-	if r.State != volume.CopyHealthy || r.Reason == "" {
-		return false
-	}
-	return !r.ReadOnly || r.CodingErr != ""
+	return r.State == volume.CopyHealthy && r.Reason != "" && (!r.ReadOnly || r.CodingErr != "")
 }
 
 // runningConversion describes the work on the shards of vol that is under way: its nodes, its

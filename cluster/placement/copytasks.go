@@ -48,7 +48,7 @@ func CopyTasks(v View, settings Settings) (out []CopyTask) {
 // the drain of a node, or under "" for the repairs.
 func (p *planner) copyTask(vol *Volume, explained map[volume.NodeID]bool) (task CopyTask, ok bool) {
 	e := vol.Entry
-	task = CopyTask{Volume: e.Volume}
+	task = CopyTask{Volume: e.Volume, Progress: int64(len(e.InSync))} // Progress has no unit; it only has to change
 	stayingCopies := 0
 	for _, h := range e.InSync {
 		switch {
@@ -62,46 +62,31 @@ func (p *planner) copyTask(vol *Volume, explained map[volume.NodeID]bool) (task 
 	if !lacksCopies && task.Drained == "" {
 		return CopyTask{}, false
 	}
-	task.Progress, task.Why = vol.progressOfCopies(), vol.whyShardsAreNotBuilt()
+	for _, h := range e.Joining {
+		task.Progress += vol.size() - vol.bytesToCatchUp(h)
+		r := vol.exactReport(h)
+		if r != nil {
+			task.Progress += r.Receiving // on a slow link, one file can take minutes
+		}
+		if r != nil && r.CodingErr != "" {
+			task.Why = fmt.Sprintf("node %s cannot build its shards: %s", h.Node, r.CodingErr)
+		}
+	}
 	if e.Coding != nil { // the progress of shards is not reported, and ConversionPlan counts those that no node can take
 		task.MayStall = task.Why == "" // so only a coding error shows that it is stuck
 		return task, true
 	}
 	detailed := !explained[task.Drained]
 	task.Blocked = p.whyNoDestination(vol, detailed)
-
 	isDownButAwaited := func(h volume.Holder) bool { return !p.isAlive(h) && !p.isOverdue(h) }
 	noCopyHasBegun := lacksCopies && !slices.ContainsFunc(e.Joining, p.isAlive)
 	waitsForItsTurn := noCopyHasBegun && slices.ContainsFunc(p.all, p.isBusy)
 	task.MayStall = waitsForItsTurn || slices.ContainsFunc(e.Joining, isDownButAwaited)
-
-	if hasExplanation := task.Why != "" || task.MayStall || task.Blocked != ""; !hasExplanation {
+	if task.Why == "" && !task.MayStall && task.Blocked == "" {
 		waits := withoutNothingToDo(p.waitReasons(vol))
 		task.Why = cmp.Or(strings.Join(waits, "; "), "no new copy has begun")
 	}
 	return task, true
-}
-
-// progressOfCopies returns a number that changes whenever a joining copy of vol advances. It has no unit.
-func (vol *Volume) progressOfCopies() int64 {
-	progress := int64(len(vol.Entry.InSync))
-	for _, h := range vol.Entry.Joining {
-		progress += vol.size() - vol.bytesToCatchUp(h)
-		if r := vol.exactReport(h); r != nil {
-			progress += r.Receiving // on a slow link, one file can take minutes
-		}
-	}
-	return progress
-}
-
-// whyShardsAreNotBuilt describes the coding error of the last joining copy that reports one; "" if none does.
-func (vol *Volume) whyShardsAreNotBuilt() (why string) {
-	for _, h := range vol.Entry.Joining {
-		if r := vol.exactReport(h); r != nil && r.CodingErr != "" {
-			why = fmt.Sprintf("node %s cannot build its shards: %s", h.Node, r.CodingErr)
-		}
-	}
-	return why
 }
 
 // PostponedRepairs counts the copies in sync whose repair waits for RepairAfter, because their nodes
@@ -139,26 +124,23 @@ func Rescues(v View) map[volume.ID]Rescue {
 	p, out := newPlanner(v, Settings{}), map[volume.ID]Rescue{}
 	for vol := range v.eachVolume {
 		isUsable := func(h volume.Holder) bool { return p.isAlive(h) && !vol.isBad(h) }
-		if !slices.ContainsFunc(vol.Entry.InSync, isUsable) {
-			out[vol.Entry.Volume] = p.rescueOf(vol)
+		if slices.ContainsFunc(vol.Entry.InSync, isUsable) {
+			continue
+		}
+		waitsForItsDisk := func(h volume.Holder) bool {
+			r := vol.exactReport(h)
+			return p.isAlive(h) && r != nil && r.State == volume.CopyFailed && !vol.isObsoleteCopy(r)
+		}
+		isAhead := func(c reportedCopy) bool { return c.report.Generation > vol.Entry.Generation }
+		best := p.bestPromotable(vol)
+		out[vol.Entry.Volume] = Rescue{
+			Promote: best,
+			Forget:  best == "" && p.whyNotForgettable(vol) == "",
+			Failed:  slices.ContainsFunc(vol.Entry.InSync, waitsForItsDisk),
+			Recover: !vol.Entry.Unsure && slices.ContainsFunc(p.healthyStrays(vol), isAhead),
 		}
 	}
 	return out
-}
-
-// rescueOf returns what an operator can do for vol, which has no usable copy in sync.
-func (p *planner) rescueOf(vol *Volume) Rescue {
-	waitsForItsDisk := func(h volume.Holder) bool {
-		return p.isAlive(h) && vol.hasFailed(h) && !vol.isObsoleteCopy(vol.exactReport(h))
-	}
-	isNewerThanEntry := func(c reportedCopy) bool { return c.report.Generation > vol.Entry.Generation }
-	promotable := p.bestPromotable(vol)
-	return Rescue{
-		Promote: promotable,
-		Forget:  promotable == "" && p.whyNotForgettable(vol) == "",
-		Failed:  slices.ContainsFunc(vol.Entry.InSync, waitsForItsDisk),
-		Recover: !vol.Entry.Unsure && slices.ContainsFunc(p.healthyStrays(vol), isNewerThanEntry),
-	}
 }
 
 // bestPromotable returns the node with the newest copy of vol that can be promoted; "" for none.
@@ -189,8 +171,8 @@ func hasMore(a, b *volume.CopyReport) bool {
 // isNewer reports whether copy a has later writes than b. The epoch decides only if neither has more, because a
 // joining copy has the newest epoch before it has any data.
 func isNewer(a, b *volume.CopyReport) bool {
-	if aHasMore, bHasMore := hasMore(a, b), hasMore(b, a); aHasMore != bHasMore {
-		return aHasMore
+	if hasMore(a, b) != hasMore(b, a) {
+		return hasMore(a, b)
 	}
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Size, b.Size)) > 0
 }

@@ -120,28 +120,26 @@ func (d *draft) failOver() {
 // prefers a copy that is not leaving and is reported healthy, then the node with the fewest
 // primaries.
 func (d *draft) choosePrimary(among []volume.Holder, except volume.NodeID) (successor volume.Holder, ok bool) {
-	isRuledOut := func(h volume.Holder) bool { return h.Node == except || !d.isLive(h) }
-	eligible := slices.DeleteFunc(slices.Clone(among), isRuledOut)
-	if len(eligible) == 0 {
-		return volume.Holder{}, false
-	}
-	const healthy, notReportedHealthy, leaving = 0, 1, 2
+	id := d.next.Volume
 	rank := func(h volume.Holder) int {
 		switch {
 		case d.isLeavingNext(h):
-			return leaving
+			return 2
 		case !d.vol.isHealthy(h):
-			return notReportedHealthy
+			return 1
 		}
-		return healthy
+		return 0
 	}
-	return slices.MinFunc(eligible, func(a, b volume.Holder) int {
-		return cmp.Or(
-			cmp.Compare(rank(a), rank(b)),
-			cmp.Compare(d.byID[a.Node].primaries, d.byID[b.Node].primaries),
-			breakTie(d.next.Volume, a.Node, b.Node),
-		)
-	}), true
+	better := func(a, b volume.Holder) bool {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(d.byID[a.Node].primaries, d.byID[b.Node].primaries),
+			breakTie(id, a.Node, b.Node)) < 0
+	}
+	for _, h := range among {
+		if h.Node != except && d.isLive(h) && (!ok || better(h, successor)) {
+			successor, ok = h, true
+		}
+	}
+	return successor, ok
 }
 
 // makePrimary makes h the primary, and updates the nodes' counts of primaries. Copies in sync that are down or
@@ -195,28 +193,25 @@ func (d *draft) cancelOrphanedMoves() {
 	if isChangingReplication(&d.next) { // markMisplacedCopies then decides which copies leave
 		return
 	}
-	missingCopies := d.next.Spec.Placement.Copies()
+	staying := 0
 	for _, h := range d.nextHolders() {
 		if !d.isOverdue(h) && !d.isLeavingNext(h) {
-			missingCopies--
+			staying++
 		}
 	}
-	cancelIfNeeded := func(h volume.Holder) bool {
-		if missingCopies <= 0 || !d.canCancelMove(h) {
+	cancel := func(h volume.Holder) bool {
+		isNeeded := staying < d.next.Spec.Placement.Copies()
+		if !isNeeded || !slices.Contains(d.next.InSync, h) || d.isOverdue(h) || d.beingDrained(d.vol, h) {
+			return false
+		}
+		if volume.HasNode(d.next.Joining, h.Node) { // its replacement is in another directory, and another copy is gone
 			return false
 		}
 		d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
-		missingCopies--
+		staying++
 		return true
 	}
-	d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), cancelIfNeeded)
-}
-
-// canCancelMove reports whether the leaving copy h could stay in its place.
-func (d *draft) canCancelMove(h volume.Holder) bool {
-	mustLeave := d.isOverdue(h) || d.beingDrained(d.vol, h)
-	hasReplacementOnItsNode := volume.HasNode(d.next.Joining, h.Node)
-	return slices.Contains(d.next.InSync, h) && !mustLeave && !hasReplacementOnItsNode
+	d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), cancel)
 }
 
 // addMissingCopies adds joining copies until the volume has as many as its placement asks for, or no node can take one.
@@ -291,11 +286,7 @@ func (d *draft) mayCatchUp(h volume.Holder) bool {
 // mayHaveOnlyBytes reports whether copy h must stay in the entry for now: it has committed bytes
 // that the primary lacks (rule R25), or may repair a file while the volume lacks copies.
 func (d *draft) mayHaveOnlyBytes(h volume.Holder) bool {
-	if !d.isAlive(h) {
-		return false
-	}
-	mayRepairFiles := d.vol.hasBadFiles() && len(d.next.InSync) < d.next.Copies()
-	return d.vol.contests(h) || mayRepairFiles
+	return d.isAlive(h) && (d.vol.contests(h) || d.vol.hasBadFiles() && len(d.next.InSync) < d.next.Copies())
 }
 
 // wellPlaced returns the nodes without the misplaced ones. A node is misplaced if the volume's placement does not allow
@@ -358,15 +349,10 @@ func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, 
 
 // hasDirToMoveTo reports whether s has a directory that takes copies, and has no left-over copy of the volume.
 func (d *draft) hasDirToMoveTo(s *candidate) bool {
-	var dirsWithStray []string
-	for _, stray := range d.strays[d.next.Volume] {
-		if stray.Node == s.ID {
-			dirsWithStray = append(dirsWithStray, stray.Report.Dir)
-		}
-	}
 	return slices.ContainsFunc(s.Disks, func(disk volume.DiskReport) bool {
+		isThere := func(o Stray) bool { return o.Node == s.ID && o.Report.Dir == disk.Dir }
 		takesCopy := s.dirTakesCopies(disk) && disk.Disk == d.diskTypeOf(s, &d.next)
-		return takesCopy && !slices.Contains(dirsWithStray, disk.Dir)
+		return takesCopy && !slices.ContainsFunc(d.strays[d.next.Volume], isThere)
 	})
 }
 
@@ -377,46 +363,30 @@ func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Hold
 	if len(staying) < d.next.Spec.Placement.Copies() {
 		staying = d.wellPlaced(staying) // beside a misplaced copy, no further node would fit the placement
 	}
-	usable := func(s *candidate) bool {
-		return !d.isBusy(s) && d.mayBecomeHolder(s, holders) && d.fitsRebuild(s, d.vol.size())
+	holdsNone := func(s *candidate) bool {
+		return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !volume.HasNode(holders, s.ID)
 	}
+	usable := func(s *candidate) bool { return !d.isBusy(s) && holdsNone(s) && d.fitsRebuild(s, d.vol.size()) }
 	for _, node := range d.lostOn {
 		s := d.byID[node]
-		hasSlot := s != nil && s.hasFreeSlot(d.diskTypeOf(s, &d.next))
-		if hasSlot && usable(s) && d.fitsBeside(staying, node) {
+		if s != nil && s.hasFreeSlot(d.diskTypeOf(s, &d.next)) && usable(s) && d.fitsBeside(staying, node) {
 			return node, true
 		}
 	}
-	sources := d.sourceNodesForCopy(staying, holders)
-	for _, s := range sources {
-		if !d.isBusy(s) {
+	hasBusySource := false
+	for _, source := range d.next.Sources {
+		switch s := d.byID[source.Node]; {
+		case s == nil || !s.acceptsCopies() || !holdsNone(s) || !d.fitsBeside(staying, s.ID):
+		case d.isBusy(s):
+			hasBusySource = true
+		default:
 			return s.ID, true
 		}
 	}
-	if len(sources) > 0 { // wait for one of them, because a copy on any other node would leave its old files in place
+	if hasBusySource { // wait for that node, because a copy on any other would leave its old files in place
 		return "", false
 	}
 	return d.chooseExtraNode(d.next.Volume, d.next.Spec, staying, usable)
-}
-
-// mayBecomeHolder reports whether s is none of the holders, and neither its build nor foreign files rule out a copy.
-func (d *draft) mayBecomeHolder(s *candidate, holders []volume.Holder) bool {
-	return s.understands(&d.next) && !d.blockedByForeign(s.ID, &d.next) && !volume.HasNode(holders, s.ID)
-}
-
-// sourceNodesForCopy lists the nodes whose files the volume was adopted from, and that may get a copy in addition to
-// those on the nodes in staying.
-func (d *draft) sourceNodesForCopy(staying []volume.NodeID, holders []volume.Holder) (nodes []*candidate) {
-	for _, source := range d.next.Sources {
-		s := d.byID[source.Node]
-		if s == nil || !s.acceptsCopies() {
-			continue
-		}
-		if d.mayBecomeHolder(s, holders) && d.fitsBeside(staying, s.ID) {
-			nodes = append(nodes, s)
-		}
-	}
-	return nodes
 }
 
 // fitsBeside reports whether the volume's placement allows a copy on node in addition to those on others.

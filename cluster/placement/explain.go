@@ -151,11 +151,8 @@ func (p *planner) waitReasons(vol *Volume) (out []string) {
 func (p *planner) overridingWaits(vol *Volume) (out []string) {
 	e := vol.Entry
 	for _, s := range p.all {
-		if !s.IsUnheard() {
-			continue
-		}
 		_, _, isHolder := e.Holder(s.ID)
-		if itsReportMatters := isHolder || e.Unsure || !p.hasLivePrimary(vol); itsReportMatters {
+		if s.IsUnheard() && (isHolder || e.Unsure || !p.hasLivePrimary(vol)) {
 			out = append(out, fmt.Sprintf(
 				"node %s is up but has not reported its volumes yet, so the state of this one is not known", s.ID))
 		}
@@ -246,17 +243,14 @@ func (d *draft) stayingNodes() (nodes []volume.NodeID) {
 
 // whyCopyLags says why copy h is behind: its node is down and waited for, or it is still joining; "" for neither.
 func (p *planner) whyCopyLags(vol *Volume, h volume.Holder) string {
-	if !p.isAlive(h) {
-		if isReplaced := p.isOverdue(h) || p.isLeaving(vol, h); isReplaced {
-			return ""
-		}
+	inSync, _ := vol.Entry.Names(h)
+	switch r := vol.reportFrom(h.Node); {
+	case !p.isAlive(h) && !p.isOverdue(h) && !p.isLeaving(vol, h):
 		return fmt.Sprintf("node %s has been down for %v; after %v its copy is rebuilt elsewhere",
 			h.Node, p.awayFor(h).Round(time.Second), p.settings.RepairAfter)
-	}
-	if slices.Contains(vol.Entry.InSync, h) {
+	case inSync || !p.isAlive(h):
 		return ""
-	}
-	if r := vol.reportFrom(h.Node); r != nil && r.Copy == h.Copy {
+	case r != nil && r.Copy == h.Copy:
 		return fmt.Sprintf("the copy on node %s is catching up: %d of %d bytes", h.Node, r.Size, vol.size())
 	}
 	return fmt.Sprintf("node %s has not created its copy yet", h.Node)
@@ -469,10 +463,7 @@ func (vol *Volume) holderAt(at Location) (h volume.Holder, ok bool) {
 		return h, ok
 	}
 	r := vol.reportFrom(h.Node)
-	if r == nil {
-		return h, true
-	}
-	return h, r.Copy == h.Copy && r.Dir == at.Dir
+	return h, r == nil || r.Copy == h.Copy && r.Dir == at.Dir
 }
 
 // drainStateKnown reports whether the leader need not wait for a report before it calls the drain w done.

@@ -23,9 +23,7 @@ func ListNotAdopted(
 	found := map[volume.ID]*Volume{}
 	for _, s := range strays {
 		r := s.Report
-		_, inCatalog := entry(r.Volume)
-		isHealthyForeign := r.IsForeign() && r.State == volume.CopyHealthy
-		if inCatalog || s.Deleted || !isHealthyForeign {
+		if _, known := entry(r.Volume); known || s.Deleted || !r.IsForeign() || r.State != volume.CopyHealthy {
 			continue
 		}
 		vol := found[r.Volume]
@@ -37,8 +35,7 @@ func ListNotAdopted(
 		vol.Copies = append(vol.Copies, Copy{s.Node, r})
 	}
 	for id, vol := range found {
-		why := vol.whyNotAdopted(settings, refused[id])
-		out = append(out, NotAdopted{Volume: *vol, Why: why, Refused: refused[id] != ""})
+		out = append(out, NotAdopted{*vol, vol.whyNotAdopted(settings, refused[id]), refused[id] != ""})
 	}
 	slices.SortFunc(out, func(a, b NotAdopted) int { return cmp.Compare(a.Entry.Volume, b.Entry.Volume) })
 	return out
@@ -46,8 +43,7 @@ func ListNotAdopted(
 
 // OnlyInShards reports whether the volume exists only as shards.
 func (vol *Volume) OnlyInShards() bool {
-	isPlain := func(c Copy) bool { return c.Report.Shards.Data == 0 }
-	return !slices.ContainsFunc(vol.Copies, isPlain)
+	return !slices.ContainsFunc(vol.Copies, func(c Copy) bool { return c.Report.Shards.Data == 0 })
 }
 
 // whyNotAdopted says why a volume is not adopted, and how to get it adopted.

@@ -35,7 +35,8 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 	if e.Restoring != nil && !e.Unsure { // it has nothing that its backup lacks
 		return ""
 	}
-	if isCertainlyNew(e) && !e.Adopted() {
+	isNew := e.State == volume.StateNew && !e.Unsure // after a recovery of the masters the state may be outdated
+	if isNew && !e.Adopted() {
 		return "it is new and has no files; the masters open or delete it automatically"
 	}
 	for _, s := range p.all {
@@ -56,16 +57,7 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 	if p.tooFewShards(vol, copies) { // the volume cannot be read from these copies, even if they are healthy
 		return ""
 	}
-	return p.describeUsableCopy(vol, copies)
-}
-
-// isCertainlyNew reports whether e is in StateNew, and no recovery of the masters has put that state in doubt.
-func isCertainlyNew(e *volume.Entry) bool { return e.State == volume.StateNew && !e.Unsure }
-
-// describeUsableCopy tells an operator who wants to forget vol about a copy with which it might continue; "" if there
-// is none. copies are all that nodes report.
-func (p *planner) describeUsableCopy(vol *Volume, copies []Stray) string {
-	for _, h := range vol.Entry.InSync {
+	for _, h := range e.InSync {
 		if p.isAlive(h) && !vol.isBad(h) && !p.isMissingAfterRecovery(vol, h) {
 			return fmt.Sprintf(
 				"node %s is up, and its copy in sync is %s; to abandon that copy too, stop weedd on that node first",
@@ -73,7 +65,7 @@ func (p *planner) describeUsableCopy(vol *Volume, copies []Stray) string {
 		}
 	}
 	for _, s := range copies {
-		if p.mayBePromoted(s, vol.Entry) {
+		if p.mayBePromoted(s, e, isNew) {
 			return fmt.Sprintf("node %s is up and has a copy, which is %s: weedd promote may be able to use it; "+
 				"to abandon that copy too, stop weedd on that node first", s.Node, s.Report.State)
 		}
@@ -83,24 +75,19 @@ func (p *planner) describeUsableCopy(vol *Volume, copies []Stray) string {
 
 // mayBePromoted reports whether the volume e might continue with the copy s. SeaweedFS's files count only if the
 // volume is being adopted from them.
-func (p *planner) mayBePromoted(s Stray, e *volume.Entry) bool {
+func (p *planner) mayBePromoted(s Stray, e *volume.Entry, isBeingAdopted bool) bool {
 	r := s.Report
-	isBeingAdopted := isCertainlyNew(e) && e.Adopted()
-	switch {
-	case r.State != volume.CopyHealthy, !p.isNodeAlive(s.Node):
-		return false
-	case e.Coding != nil && isStillEmpty(r): // it waits for shards
-		return false
-	case r.Generation < e.Generation: // it has missed a compaction, and will be set aside (rule R13)
+	if e.Coding != nil && isStillEmpty(r) { // it waits for shards
 		return false
 	}
-	return !r.IsForeign() || isBeingAdopted
+	usable := r.State == volume.CopyHealthy && (!r.IsForeign() || isBeingAdopted)
+	// A copy that has missed a compaction cannot be promoted (rule R13). It will be set aside.
+	return usable && r.Generation >= e.Generation && p.isNodeAlive(s.Node)
 }
 
 // isStillEmpty reports whether r is of a new copy that was never filled.
 func isStillEmpty(r *volume.CopyReport) bool {
-	hasNoData := r.Size == 0 && r.Shards.Data == 0
-	return hasNoData && r.Epoch == 0 && !r.IsForeign()
+	return !r.IsForeign() && r.Epoch == 0 && r.Size == 0 && r.Shards.Data == 0
 }
 
 // isMissingAfterRecovery reports whether vol is unsure, and the complete report of the node lacks h.
@@ -109,13 +96,11 @@ func (p *planner) isMissingAfterRecovery(vol *Volume, h volume.Holder) bool {
 	return vol.Entry.Unsure && vol.exactReport(h) == nil && !slices.Contains(p.unreported, h.Node)
 }
 
-// tooFewShards reports whether the copies on alive nodes have nothing but shards, and too few
-// of them to read the volume. Such copies do not keep a volume from being forgotten. It is false
-// while an alive copy in sync has not been reported, because that one may have more.
+// tooFewShards reports whether the copies of vol on live nodes hold only shards, and too few shards to read the volume.
+// It returns false while a live node has yet to report its copy in sync, because that copy may have more shards.
 func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 	notHeardYet := func(h volume.Holder) bool {
-		isKnownGone := vol.isLost(h) || p.isMissingAfterRecovery(vol, h)
-		return p.isAlive(h) && vol.exactReport(h) == nil && !isKnownGone
+		return p.isAlive(h) && !vol.isLost(h) && vol.exactReport(h) == nil && !p.isMissingAfterRecovery(vol, h)
 	}
 	if slices.ContainsFunc(vol.Entry.InSync, notHeardYet) {
 		return false
@@ -143,11 +128,7 @@ func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 // after a restore. No shard can be rebuilt from it.
 func (vol *Volume) predatesShards(r *volume.CopyReport) bool {
 	e := vol.Entry
-	canCompare := e.Coding != nil && !e.Unsure && !r.IsForeign()
-	if !canCompare {
-		return false
-	}
-	return r.Generation < e.Generation || r.Size < e.Coding.End
+	return e.Coding != nil && !e.Unsure && !r.IsForeign() && (r.Generation < e.Generation || r.Size < e.Coding.End)
 }
 
 // describeLoss says, for weedd forget, which copies and how many files are abandoned with vol,

@@ -28,7 +28,7 @@ func (d *draft) grantYieldToLonger(req volume.Request) (renew bool, err error) {
 	}
 	mayReturn := !d.vol.isBad(longer) && !d.isOverdue(longer)
 	hasJustGoneDown := d.awayFor(longer) <= d.settings.NewTimeout
-	if isWorthWaiting := lacksCommitted || hasJustGoneDown; mayReturn && isWorthWaiting {
+	if mayReturn && (lacksCommitted || hasJustGoneDown) {
 		return false, fmt.Errorf("%w: volume %d: node %s has more of it, and appears to be down",
 			volume.ErrUnavailable, d.next.Volume, longer.Node)
 	}
@@ -90,8 +90,9 @@ func (vol *Volume) contests(h volume.Holder) bool {
 func (p *planner) rejoinContestingCopy(vol *Volume) (Step, bool) {
 	for _, s := range p.strays[vol.Entry.Volume] {
 		h := volume.Holder{Node: s.Node, Copy: s.Report.Copy}
-		contests := s.Report.Contests && s.Report.Generation == vol.Entry.Generation
-		if contests && p.isAlive(h) && vol.hasPlaceOn(s.Node) {
+		other, inSync, nodeHasCopy := vol.Entry.Holder(s.Node)
+		hasPlace := !nodeHasCopy || !inSync && vol.isBad(other) // a new copy fails where the contesting one stays
+		if s.Report.Contests && hasPlace && p.isAlive(h) && s.Report.Generation == vol.Entry.Generation {
 			d := p.draftOf(vol)
 			d.moveToJoining(h)
 			d.addReason("the former copy on node %s has committed data that the others lack", s.Node)
@@ -99,16 +100,6 @@ func (p *planner) rejoinContestingCopy(vol *Volume) (Step, bool) {
 		}
 	}
 	return Step{}, false
-}
-
-// hasPlaceOn reports whether a former copy on node can enter the entry, which names each node once. It may replace a
-// bad joining copy, since a new copy fails on a node that still has a contesting one.
-func (vol *Volume) hasPlaceOn(node volume.NodeID) bool {
-	present, inSync, hasCopy := vol.Entry.Holder(node)
-	if !hasCopy {
-		return true
-	}
-	return !inSync && vol.isBad(present)
 }
 
 // ForkStatus describes a forked volume, and says why a merge that was asked for is stuck.
@@ -175,6 +166,7 @@ func (d *draft) beginMerge() (cannot string) {
 func (d *draft) keepOneSide(node volume.NodeID) (cannot string) {
 	e := d.vol.Entry
 	h, inSync, _ := e.Holder(node)
+	losers := e.Fork.Copies // if h is in sync; they are joining already, so only the fork has to end
 	switch {
 	case !inSync && !e.Fork.Has(h):
 		return fmt.Sprintf("node %s has none of the copies that differ", node)
@@ -182,24 +174,17 @@ func (d *draft) keepOneSide(node volume.NodeID) (cannot string) {
 		return fmt.Sprintf("the copy on node %s cannot be read now", node)
 	case !inSync && e.Coding != nil:
 		return fmt.Sprintf("it is in shards, and node %s alone has too few of them; merge the copies instead", node)
-	}
-	losers := e.Fork.Copies // they are joining already
-	if !inSync {
+	case !inSync: // h is of the other side, so it takes the place of all copies in sync
 		losers = e.InSync
-		d.replaceCopiesInSync(h)
+		d.next.Primary, d.next.InSync = node, []volume.Holder{h}
+		d.next.Joining = slices.DeleteFunc(d.next.Joining, func(other volume.Holder) bool { return other == h })
+		for _, other := range losers {
+			d.moveToJoining(other)
+		}
+		d.next.Leaving = nil // any move was planned for the former copies in sync
 	}
 	d.next.State, d.next.Fork = e.Fork.State, nil
 	d.addReason("it continues with the copy on node %s; writes and deletes that only reached %s are lost",
 		node, describeNodes(volume.NodesOf(losers)))
 	return ""
-}
-
-// replaceCopiesInSync makes the joining copy h the primary and the only copy in sync. Those that were in sync join.
-func (d *draft) replaceCopiesInSync(h volume.Holder) {
-	d.next.Primary, d.next.InSync = h.Node, []volume.Holder{h}
-	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(other volume.Holder) bool { return other == h })
-	for _, former := range d.vol.Entry.InSync {
-		d.moveToJoining(former)
-	}
-	d.next.Leaving = nil // any move was planned for the former copies in sync
 }

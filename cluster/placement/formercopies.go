@@ -16,8 +16,7 @@ func (p *planner) formerCopies(vol *Volume) (out []reportedCopy) {
 	for _, s := range p.strays[e.Volume] {
 		h := volume.Holder{Node: s.Node, Copy: s.Report.Copy}
 		mayStay := p.isAlive(h) && p.byID[h.Node].mayKeepCopyIn(s.Report.Dir)
-		canFollow := s.isSound() && isEarlierStateOf(e, s.Report)
-		if mayStay && canFollow && !namesCopy(e, h.Copy) {
+		if mayStay && s.isSound() && isEarlierStateOf(e, s.Report) && !namesCopy(e, h.Copy) {
 			out = append(out, reportedCopy{h, s.Report})
 		}
 	}
@@ -31,8 +30,7 @@ func (s Stray) isSound() bool {
 
 // isEarlierStateOf reports whether the copy r has a beginning of the log of e.
 func isEarlierStateOf(e *volume.Entry, r *volume.CopyReport) bool {
-	isOfSameLog := e.Spec.MayBeSameVolume(r.Spec) && r.Generation == e.Generation
-	return isOfSameLog && r.Epoch <= e.Epoch && hasPrefix(r)
+	return e.Spec.MayBeSameVolume(r.Spec) && r.Generation == e.Generation && r.Epoch <= e.Epoch && hasPrefix(r)
 }
 
 // namesCopy reports whether e names the copy on any node. Its disk may have moved to another.

@@ -22,17 +22,14 @@ const (
 // again. A quarter of the limit must be free, so that it stays open for a while.
 func (p *planner) shouldReopen(vol *Volume) bool {
 	e := vol.Entry
-	if wasCompacted := e.Generation > 0; e.State != volume.StateFull || !wasCompacted {
-		return false
-	}
+	wasCompacted := e.Generation > 0
 	staysClosed := e.Adopted() || e.Coding != nil || e.Form == volume.FormShards
-	if staysClosed || p.goesIntoShardsInstead(vol) {
+	if e.State != volume.StateFull || !wasCompacted || staysClosed || p.goesIntoShardsInstead(vol) {
 		return false
 	}
-	primary, _, _ := e.Holder(e.Primary)
-	r := vol.exactReport(primary)
-	showsNewSize := r != nil && r.State == volume.CopyHealthy && r.Generation == e.Generation
-	if !showsNewSize {
+	h, _, _ := e.Holder(e.Primary)
+	r := vol.exactReport(h)
+	if r == nil || r.State != volume.CopyHealthy || r.Generation != e.Generation {
 		return false
 	}
 	hasQuarterFree := r.Size <= p.sizeLimit(vol)/4*3
@@ -64,17 +61,16 @@ func (vol *Volume) closedAsEmpty() bool {
 // into use, in the state next.
 func (vol *Volume) emptyTransition() (next volume.State, remove bool, why string) {
 	e := vol.Entry
-	isOfThisEpoch := func(c Copy) bool { return c.Report.Epoch == e.Epoch }
-	takesNoWrites := vol.primaryStoppedWrites() && isTrueOfAll(vol.Copies, isOfThisEpoch)
-	if takesNoWrites && vol.allCopiesEmpty() {
+	earlier := func(c Copy) bool { return c.Report.Epoch != e.Epoch }
+	switch {
+	case vol.allCopiesEmpty() && vol.primaryStoppedWrites() && !slices.ContainsFunc(vol.Copies, earlier):
 		return e.State, true, "it is empty, and another volume needs its slots"
-	}
-	if proofMayCome := vol.InStateFor < emptyProofTimeout && vol.size() <= superBlockSize; proofMayCome {
+	case vol.InStateFor < emptyProofTimeout && vol.size() <= superBlockSize: // the proof may still come
 		return e.State, false, ""
-	}
-	next = volume.StateOpen
-	if e.Adopted() { // it gets no new file ids (rule R15)
+	case e.Adopted(): // it gets no new file ids (rule R15)
 		next = volume.StateFull
+	default:
+		next = volume.StateOpen
 	}
 	return next, false, "not all of its copies have confirmed that they are empty"
 }
@@ -156,7 +152,9 @@ func (c *candidates) deletableEmptyVolumes(v View, now time.Time) (spare []*Volu
 	for vol := range v.eachVolume {
 		e := vol.Entry
 		isKnownEmpty := vol.allCopiesEmpty() && isTrueOfAll(e.InSync, isOnReadyNode) && !hasStray[e.Volume]
-		if isKnownEmpty && isPlainAndChangeable(e) && !awaitsFirstUpload(e, now) {
+		// A volume created a moment ago is kept for the upload that asked for it. A compacted one has had that.
+		awaitsUpload := e.Generation == 0 && now.Sub(time.Unix(e.Born, 0)).Abs() <= firstUseGrace
+		if isKnownEmpty && e.Coding == nil && e.State.Changeable() && !e.Unsure && !awaitsUpload {
 			spare = append(spare, vol)
 		}
 	}
@@ -165,18 +163,6 @@ func (c *candidates) deletableEmptyVolumes(v View, now time.Time) (spare []*Volu
 		return cmp.Or(falseFirst(isOpen(a), isOpen(b)), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
 	})
 	return spare
-}
-
-// isPlainAndChangeable reports whether the volume e is not in shards, its state allows changes, and its entry is sure.
-func isPlainAndChangeable(e *volume.Entry) bool {
-	return e.Coding == nil && e.State.Changeable() && !e.Unsure
-}
-
-// awaitsFirstUpload reports whether the empty volume e was created a moment ago, for an upload that has yet to come.
-func awaitsFirstUpload(e *volume.Entry, now time.Time) bool {
-	wasCompacted := e.Generation > 0 // so it has had its upload
-	age := now.Sub(time.Unix(e.Born, 0)).Abs()
-	return !wasCompacted && age <= firstUseGrace
 }
 
 func (c *candidates) releaseSlots(vol *Volume) {

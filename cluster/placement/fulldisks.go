@@ -15,9 +15,8 @@ const indexBytesPerFile = 32
 // spareWith returns how many bytes of new files the disk would take with a further copy of n bytes. That is
 // negative if it would be full.
 func (d *disk) spareWith(n int64) int64 {
-	free := d.fs.freeBytes + d.fs.pendingFreeBytes - n
 	forCompaction := max(d.fs.largestCopy, n)
-	return free - d.fs.minFreeBytes - forCompaction
+	return d.fs.freeBytes + d.fs.pendingFreeBytes - n - d.fs.minFreeBytes - forCompaction
 }
 
 // missingBytes returns how many bytes have yet to leave a full disk until it takes new files; 0 if it is not full.
@@ -25,10 +24,9 @@ func (d *disk) missingBytes() int64 {
 	if !d.fs.isFull {
 		return 0
 	}
-	deficit := -d.spareWith(0)
-	// The node reports the disk as full. So even without a deficit, at least one byte more must leave than arrives.
+	// The node reports the disk as full. So even if spareWith finds room, at least one byte more must leave than arrives.
 	untilItShrinks := 1 - d.fs.pendingFreeBytes
-	return max(deficit, untilItShrinks, 0)
+	return max(-d.spareWith(0), untilItShrinks, 0)
 }
 
 // pickForSpace picks a copy to move off a full disk. It takes the one after whose move the tighter of the two disks has
@@ -47,8 +45,7 @@ func (b *balancer) pickForSpace(from, to *disk) (best *movableCopy) {
 			continue
 		}
 		movableBytes += c.size
-		spareOnSource := c.size - bytesToLeave // negative if further copies have to follow
-		if spare := min(spareOnSource, left); best == nil || spare > bestSpare {
+		if spare := min(c.size-bytesToLeave, left); best == nil || spare > bestSpare {
 			best, bestSpare = c, spare
 		}
 	}

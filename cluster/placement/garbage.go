@@ -50,9 +50,7 @@ func measureFileSystems(v View, limit int64) (disks map[string]*fileSystemUse, v
 	byDir := map[Location]*fileSystemUse{}
 	for _, n := range v.Nodes {
 		for _, d := range n.Disks {
-			isKnown := n.Ready && d.AllB > 0 && !d.Missing
-			isDrained := n.Drain.Node || n.Drain.Has(d.Dir)
-			if !isKnown || isDrained {
+			if d.AllB == 0 || d.Missing || !n.Ready || n.Drain.Has(d.Dir) || n.Drain.Node {
 				continue
 			}
 			name := fileSystemOf(n.ID, d)

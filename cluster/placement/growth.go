@@ -27,32 +27,28 @@ type demand struct {
 // are taken, so that one collection does not starve the next. S3 may get more; see route.
 func PlanGrowth(v View, settings Settings) []GrowRequest {
 	p := newPlanner(v, settings)
+	c, settings := p.candidates, p.settings
+	demands := restingDemands(v)
+	for i := range v.Volumes {
+		e := v.Volumes[i].Entry
+		if v.Volumes[i].atRest {
+			continue
+		}
+		if e.Adopted() || e.Restoring != nil || !v.specMayGrow(e) {
+			continue // nobody has asked for new files of that kind yet
+		}
+		demands[e.Spec] = cmp.Or(demands[e.Spec], &demand{})
+		c.countDemand(demands[e.Spec], &v.Volumes[i], settings)
+	}
 	var out []GrowRequest
-	for spec, d := range p.demandsBySpec(v) {
-		wanted := max(p.volumesToCreate(spec, *d, p.settings), p.missingRoutes(v, spec, *d, p.settings))
+	for spec, d := range demands {
+		wanted := max(c.volumesToCreate(spec, *d, settings), c.missingRoutes(v, spec, *d, settings))
 		if n := min(wanted, p.allowedGrowth(spec, *d)); n > 0 {
 			out = append(out, GrowRequest{Spec: spec, Count: n})
 		}
 	}
 	slices.SortFunc(out, func(a, b GrowRequest) int { return compareSpecs(a.Spec, b.Spec) })
 	return out
-}
-
-// demandsBySpec returns the demand of each spec that uploads have asked for.
-func (p *planner) demandsBySpec(v View) map[volume.Spec]*demand {
-	demands := restingDemands(v)
-	for vol := range v.eachVolume {
-		if vol.atRest {
-			continue
-		}
-		e := vol.Entry
-		if e.Adopted() || e.Restoring != nil || !v.specMayGrow(e) {
-			continue // nobody has asked for new files of that kind yet
-		}
-		demands[e.Spec] = cmp.Or(demands[e.Spec], &demand{})
-		p.countDemand(demands[e.Spec], vol, p.settings)
-	}
-	return demands
 }
 
 func compareSpecs(a, b volume.Spec) int {
@@ -101,7 +97,7 @@ func (c *candidates) countDemand(d *demand, vol *Volume, settings Settings) {
 		c.countDegraded(d, vol, settings)
 	}
 	switch {
-	case isCertainlyNew(e):
+	case e.State == volume.StateNew && !e.Unsure:
 		d.creating++
 	case complete:
 		d.complete++
@@ -157,51 +153,40 @@ func (d demand) needsCompleteVolume(isSmall bool) bool {
 }
 
 // volumesToCreate returns how many volumes of spec to create ahead of need, given the counts d of those it has. Once
-// fewer than the minimum are left, it fills up to the target, as far as free slots allow. If there are enough but none
-// has all its copies, it may add one. While nodes are down, so that a new volume would lack copies too, it creates one
-// only if the spec has no other.
+// fewer than half of the target are left, it fills up to the target, as far as free slots allow. A small spec, one that
+// holds few bytes, has a lower target. If there are enough volumes but all lack copies, it may add one. While too many
+// nodes are down for a full set of copies, it creates one only if the spec has none.
 func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settings) int {
-	minimum, target := c.wantedVolumes(spec, d, settings)
+	target := settings.writableTarget(spec)
+	minimum := (target + 1) / 2
+	small := d.bytes < min(settings.VolumeLimit/smallSpecDivisor, c.smallestLimit/2)
+	if small {
+		target = min(target, c.initialVolumeCount(spec, d.files, settings))
+		minimum = 1
+		if d.open < target { // it has too few open volumes for its files, so it fills up at once
+			minimum = target
+		}
+	}
 	hasSpareSpace := func(s *candidate) bool { return s.hasSpareSpace(spec.Disk) }
 	if d.nearlyFull > 0 && c.findFullLayout(GrowRequest{Spec: spec}, hasSpareSpace) != nil {
 		d.complete -= d.nearlyFull // volumes on nearly full disks do not count while other nodes have space
 	}
-	expectedVolumes := d.complete + d.degraded + d.creating // that have all their copies, or will have
-	if expectedVolumes >= minimum && !d.needsCompleteVolume(c.holdsLittle(d, settings)) {
+	have := d.complete + d.degraded + d.creating
+	if have >= minimum && !d.needsCompleteVolume(small) {
 		return 0
 	}
-	nodes, err := c.chooseNodes(GrowRequest{Spec: spec})
-	wouldLackCopies := len(nodes) < spec.Placement.Copies() // because nodes are down
-	switch {
+	switch nodes, err := c.chooseNodes(GrowRequest{Spec: spec}); {
 	case err != nil:
 		return 0
-	case wouldLackCopies && d.writable+expectedVolumes > 0:
-		return 0
-	case wouldLackCopies: // that is better than no volume at all
+	case len(nodes) < spec.Placement.Copies(): // nodes are down
+		if d.writable+have > 0 {
+			return 0
+		}
 		return 1
-	case expectedVolumes < minimum:
-		return min(target-expectedVolumes, c.affordableVolumes(spec))
+	case have < minimum:
+		return min(target-have, c.affordableVolumes(spec))
 	}
 	return 1 // there are enough, but none has all its copies
-}
-
-// wantedVolumes returns how many writable volumes spec should have: with fewer than minimum, it fills up to target.
-// Normally the minimum is half the target. A spec that holds few bytes has a lower target. Once it has that many open
-// volumes its minimum is 1; until then the minimum is the target.
-func (c *candidates) wantedVolumes(spec volume.Spec, d demand, settings Settings) (minimum, target int) {
-	target = settings.writableTarget(spec)
-	if !c.holdsLittle(d, settings) {
-		return divideUp(target, 2), target
-	}
-	target = min(target, c.initialVolumeCount(spec, d.files, settings))
-	if d.open < target { // it has too few open volumes for its files, so it fills up at once
-		return target, target
-	}
-	return 1, target
-}
-
-func (c *candidates) holdsLittle(d demand, settings Settings) bool {
-	return d.bytes < min(settings.VolumeLimit/smallSpecDivisor, c.smallestLimit/2)
 }
 
 // A spec holds little if it has less than a volume's limit divided by smallSpecDivisor, and
@@ -266,20 +251,31 @@ func (c *candidates) writability(vol *Volume) (writable, complete bool) {
 // satisfies reports whether the copies in sync of e are as req asks for them.
 func (c *candidates) satisfies(e *volume.Entry, req GrowRequest) bool {
 	notReady := func(h volume.Holder) bool { return c.byID[h.Node] == nil || !c.byID[h.Node].Ready }
-	if req.lacksCopies(e) {
-		return false
-	}
-	if req.TwoCopies && slices.ContainsFunc(e.InSync, notReady) {
+	if req.lacksCopies(e) || req.TwoCopies && slices.ContainsFunc(e.InSync, notReady) {
 		return false
 	}
 	primary := c.byID[e.Primary]
 	return primary != nil && req.allowsPrimary(primary)
 }
 
-// WithoutLagging returns a view in which the ready nodes that lag count as not ready, and reports whether there are
-// any. Such a node has probably just failed to keep up, and would drop out of a new volume in the same way.
+// WithoutLagging returns a view in which the nodes that lag are not ready, and reports whether there are any. A node
+// lags while it is ready, and a writable volume waits for it as a copy that req asks for. It has probably just failed
+// to keep up, and would drop out of a new volume in the same way.
 func WithoutLagging(v View, req GrowRequest) (_ View, found bool) {
-	lagging := laggingNodes(v, req)
+	c := newCandidates(v)
+	lagging := map[volume.NodeID]bool{}
+	for vol := range v.eachVolume {
+		if vol.atRest || vol.Entry.Spec != req.Spec || !req.lacksCopies(vol.Entry) {
+			continue
+		}
+		if writable, _ := c.writability(vol); writable {
+			for _, h := range vol.Entry.Joining {
+				if movesWithinNode := h.Node == vol.Entry.Primary; !movesWithinNode {
+					lagging[h.Node] = true
+				}
+			}
+		}
+	}
 	v.Nodes = slices.Clone(v.Nodes)
 	for i, n := range v.Nodes {
 		if n.Ready && lagging[n.ID] {
@@ -287,27 +283,6 @@ func WithoutLagging(v View, req GrowRequest) (_ View, found bool) {
 		}
 	}
 	return v, found
-}
-
-// laggingNodes returns the nodes whose copies are still joining a writable volume that has too few in sync for req.
-func laggingNodes(v View, req GrowRequest) map[volume.NodeID]bool {
-	c := newCandidates(v)
-	lagging := map[volume.NodeID]bool{}
-	for vol := range v.eachVolume {
-		e := vol.Entry
-		if vol.atRest || e.Spec != req.Spec || !req.lacksCopies(e) {
-			continue
-		}
-		if writable, _ := c.writability(vol); !writable {
-			continue
-		}
-		for _, h := range e.Joining {
-			if movesWithinNode := h.Node == e.Primary; !movesWithinNode {
-				lagging[h.Node] = true
-			}
-		}
-	}
-	return lagging
 }
 
 // WritableVolumes lists the open volumes of view that can be given new ids now and
@@ -332,7 +307,7 @@ func WritableVolumes(v View, req GrowRequest) []*volume.Entry {
 // isBeingCreated reports whether e is certainly a new volume without files. One that is adopted or restored
 // begins in StateNew too, and after a recovery of the masters the state may be outdated.
 func isBeingCreated(e *volume.Entry) bool {
-	return isCertainlyNew(e) && !e.Adopted() && e.Restoring == nil
+	return e.State == volume.StateNew && !e.Unsure && !e.Adopted() && e.Restoring == nil
 }
 
 // NewVolumes lists the volumes in StateNew that will serve req, by rising id.

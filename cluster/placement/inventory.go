@@ -16,14 +16,10 @@ func InventoryOf(nodes []Node, vol *Volume) (cluster.InventoryVolume, bool) {
 		return cluster.InventoryVolume{}, false
 	}
 	out := cluster.InventoryVolume{Entry: *e, Readers: readersOf(nodes, vol), Marked: vol.isMarked()}
-	for _, h := range e.InSync { // the sizes come from the primary, or else from the first copy that reports any
+	for _, h := range e.InSync {
 		r := vol.reportFor(h)
-		if r == nil || r.Size <= 0 {
-			continue
-		}
-		isOfHolder := r.Copy == h.Copy || e.Adopting() // SeaweedFS's files have no copy id
-		isBestSoFar := out.Size == 0 || h.Node == e.Primary
-		if isOfHolder && isBestSoFar {
+		usable := r != nil && (r.Copy == h.Copy || e.Adopting()) && r.Size > 0 // SeaweedFS's files have no copy id
+		if usable && (out.Size == 0 || h.Node == e.Primary) {                  // the primary's report wins
 			out.Size, out.Files = liveContents(r)
 		}
 	}
@@ -53,10 +49,8 @@ func readersOf(nodes []Node, vol *Volume) []volume.NodeID {
 		return readers
 	}
 	for _, h := range e.InSync {
-		r := vol.exactReport(h)
-		isLost := r != nil && r.State == volume.CopyLost
-		switch {
-		case !isAliveIn(nodes, h.Node), slices.Contains(vol.Unfit, h), isLost: // it cannot be read
+		switch r := vol.exactReport(h); {
+		case !isAliveIn(nodes, h.Node), slices.Contains(vol.Unfit, h), r != nil && r.State == volume.CopyLost:
 		case r != nil && r.State == volume.CopyFailed:
 			if r.Size > 0 && !vol.isObsoleteCopy(r) {
 				failed = append(failed, h.Node)
@@ -109,28 +103,20 @@ func ForeignInventory(v View) (out cluster.InventoryVolume, ok bool) {
 		if r.Shards.Data > 0 { // it is in shards, and gets the mark that an adoption would give it
 			out.Entry.Form = volume.FormShards
 		}
-		isReadable := r.State == volume.CopyHealthy && isAliveIn(v.Nodes, c.Node)
-		if isReadable && isStoredAlike(r, best) {
+		sameKind := r.Shards.Data == best.Shards.Data && (r.Shards.Data == 0 || r.Shards.Fits(best.Shards))
+		if r.State == volume.CopyHealthy && sameKind && isAliveIn(v.Nodes, c.Node) {
 			out.Readers = append(out.Readers, c.Node)
 			shards |= r.Shards.Here
 		}
 	}
-	if tooFewShards := best.Shards.Data > 0 && !best.Shards.Enough(shards); tooFewShards {
+	if best.Shards.Data > 0 && !best.Shards.Enough(shards) {
 		out.Readers = out.Readers[:0]
 	}
 	return out, true
 }
 
-// isStoredAlike reports whether two foreign copies are both a .dat, or both shards of one encoding.
-func isStoredAlike(a, b *volume.CopyReport) bool {
-	if a.Shards.Data != b.Shards.Data {
-		return false
-	}
-	return a.Shards.Data == 0 || a.Shards.Fits(b.Shards)
-}
-
-// compareForeign orders the copies of a foreign volume, the one with the newest files first. Shards from
-// which files were deleted are newer than a .dat, and other shards are slower to read.
+// compareForeign orders the copies of a foreign volume, the best to read from first. Shards with deletions come before
+// a .dat, which lacks these deletions. Other shards come after a .dat, because shards are slower to read.
 func compareForeign(a, b Stray) int {
 	const shardsWithDeletes, plainDat, otherShards, unhealthy = 0, 1, 2, 3
 	rank := func(r *volume.CopyReport) int {

@@ -93,29 +93,22 @@ func whyForeignIsLeftOver(s Stray, e *volume.Entry) string {
 	return "it was found after the volume was adopted from other nodes; " + setAsideWithList
 }
 
-// setAsideOrder returns the order to move SeaweedFS's files of vol aside, or nil while they have to stay.
+// setAsideOrder returns the order to move SeaweedFS's files aside, or nil while they have to stay.
+// They stay while fewer copies than asked for are in sync and more can be made without
+// moving them.
 func (p *planner) setAsideOrder(vol *Volume) *volume.Drop {
 	e := vol.Entry
 	if e.Unsure {
 		return nil
 	}
-	lacksCopies := len(e.InSync) < e.Spec.Placement.Copies()
-	if lacksCopies && !p.hasReachedAllNodes(vol) {
-		return nil
+	if holders := slices.Concat(e.InSync, e.Joining); len(e.InSync) < e.Spec.Placement.Copies() {
+		d := &draft{planner: p, vol: vol, next: *e}
+		_, hasPlace := d.chooseNodeForCopy(volume.NodesOf(holders), holders)
+		if hasPlace || len(e.Joining) > 0 || !p.hasLivePrimary(vol) {
+			return nil
+		}
 	}
 	return &volume.Drop{Volume: e.Volume, Epoch: e.Epoch, Remaining: e.InSync}
-}
-
-// hasReachedAllNodes reports whether vol has as many copies as it can get now: it has a primary to copy from, but no
-// copy is joining, and no further node can take one.
-func (p *planner) hasReachedAllNodes(vol *Volume) bool {
-	e := vol.Entry
-	if len(e.Joining) > 0 || !p.hasLivePrimary(vol) {
-		return false
-	}
-	d := &draft{planner: p, vol: vol, next: *e}
-	_, hasPlace := d.chooseNodeForCopy(volume.NodesOf(e.InSync), e.InSync)
-	return !hasPlace
 }
 
 // Path returns the path of its .dat.

@@ -44,33 +44,12 @@ func (w RoomWork) IsComing() bool { return len(w.Running) > 0 || w.Codes || w.re
 // PlanRoom finds the work that frees room on disks that are short of it, and says how many bytes of uploads fit
 // meanwhile. It also closes open volumes, which then go into shards, if there are too many or nothing else frees room.
 // deletedBytes returns the size of the deleted objects, which are about to become garbage of their volumes.
-func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() int64) RoomWork {
+func PlanRoom(v View, settings Settings, code CodeSettings, deletedBytes func() int64) (w RoomWork) {
 	p := newPlanner(v, settings)
-	work, example, hasGarbage := p.findRoomWork(code)
-	for _, openOfSpec := range p.openByKind(v, code) {
-		closed := p.closeSurplus(openOfSpec, code)
-		nothingFreesRoom := len(closed) == 0 && !work.IsComing() && !hasGarbage
-		if nothingFreesRoom {
-			closed = p.closeForRoom(openOfSpec, code, deletedBytes)
-			work.Codes = len(closed) > 0 // a closed volume is about to go into shards
-			example = openOfSpec[0]
-		}
-		work.Close = append(work.Close, closed...)
-	}
-	if work.IsComing() {
-		spec := example.Entry.Spec // the room depends on the spec, so one volume of the work stands for all
-		room := p.uploadRoomFor(spec)
-		work.UploadRoom, work.Disk, work.IsTight = room.bytes, spec.Disk, room.isTight()
-	}
-	return work
-}
-
-// findRoomWork finds the compactions and encodings that are running or due on disks that are short of room (pressed).
-// example is the first volume that it has found; nil for none. hasGarbage says that some volume in shards will be worth
-// recoding, which is a rewrite and then new shards, before the store is full.
-func (p *planner) findRoomWork(code CodeSettings) (w RoomWork, example *Volume, hasGarbage bool) {
+	var leading *Volume // a volume of that work
+	hasGarbage := false // that will be worth a rewrite before the store is full
 	isCompacting := func(r *volume.CopyReport) bool { return r.Compacting }
-	for vol := range p.view.eachVolume {
+	for vol := range v.eachVolume {
 		if !p.isPressed(vol) {
 			continue
 		}
@@ -90,9 +69,21 @@ func (p *planner) findRoomWork(code CodeSettings) (w RoomWork, example *Volume, 
 		default:
 			continue
 		}
-		example = cmp.Or(example, vol)
+		leading = cmp.Or(leading, vol)
 	}
-	return w, example, hasGarbage
+	for _, open := range p.openByKind(v, code) {
+		closed := p.closeSurplus(open, code)
+		if len(closed) == 0 && !w.IsComing() && !hasGarbage {
+			closed = p.closeForRoom(open, code, deletedBytes)
+			w.Codes, leading = len(closed) > 0, open[0]
+		}
+		w.Close = append(w.Close, closed...)
+	}
+	if w.IsComing() {
+		room := p.uploadRoomFor(leading.Entry.Spec)
+		w.UploadRoom, w.Disk, w.IsTight = room.bytes, leading.Entry.Spec.Disk, room.isTight()
+	}
+	return w
 }
 
 // isBeingCoded reports whether vol is making its shards, or its holders are about to shed their whole copies.
@@ -128,20 +119,19 @@ func (p *planner) hasQueueForShards(code CodeSettings) bool {
 	return false
 }
 
-// lendersTo lists the holders of vol whose disks have lent its new shards the room that they keep for a compaction.
+// lendersTo lists the nodes of vol on which the incoming shards will use up some of the room that a disk keeps free for
+// a compaction (KeptB). Such a node lends that room to the shards.
 func (p *planner) lendersTo(vol *Volume) (nodes []volume.NodeID) {
 	for _, h := range slices.Concat(vol.Entry.InSync, vol.Entry.Joining) {
-		if s := p.byID[h.Node]; s != nil && slices.ContainsFunc(s.Disks, s.lendsKeptRoom) {
+		s := p.byID[h.Node]
+		lends := func(d volume.DiskReport) bool {
+			return s.hasWorkingDir(d) && roomAboveMinimum(d)-s.incoming < int64(d.KeptB)
+		}
+		if s != nil && slices.ContainsFunc(s.Disks, lends) {
 			nodes = append(nodes, h.Node)
 		}
 	}
 	return nodes
-}
-
-// lendsKeptRoom reports whether the bytes on their way to s reach into the room that d keeps for a compaction.
-func (s *candidate) lendsKeptRoom(d volume.DiskReport) bool {
-	roomLeft := roomAboveMinimum(d) - s.incoming
-	return s.hasWorkingDir(d) && roomLeft < int64(d.KeptB)
 }
 
 // shareWhenTight returns the share of garbage from which a volume is worth a compaction where room is short.
@@ -163,14 +153,8 @@ func (p *planner) returnsToShards(vol *Volume, code CodeSettings) bool {
 // mayRecode reports whether vol would be rewritten and put into shards again if its store were full to the brim.
 func (p *planner) mayRecode(vol *Volume, code CodeSettings) bool {
 	isAutomatic := code.CanRewrite && code.Garbage.Threshold > 0
-	if !isAutomatic {
-		return false
-	}
-	hasGarbageShare := vol.GarbageShare() >= code.Garbage.shareAtBrim()
-	if !hasGarbageShare || !p.returnsToShards(vol, code) {
-		return false
-	}
-	return vol.garbageBytes() >= volume.MinGarbage(p.sizeLimit(vol))
+	return isAutomatic && vol.GarbageShare() >= code.Garbage.shareAtBrim() && p.returnsToShards(vol, code) &&
+		vol.garbageBytes() >= volume.MinGarbage(p.sizeLimit(vol))
 }
 
 // isWorthRecoding reports whether the store is so short of room that vol is to be rewritten and put into shards again.
@@ -199,12 +183,10 @@ func (p *planner) canRecode(vol *Volume) bool {
 // leavesRoomForShards reports whether the copies that rewrite vol leave the minimum of their disks free. The new shards
 // then fit where the old ones were.
 func (p *planner) leavesRoomForShards(vol *Volume, copies []volume.Holder) bool {
-	for _, h := range copies {
-		if d, isKnown := p.diskOfCopy(vol, h); isKnown && roomAboveMinimum(d) < int64(vol.liveBytes()) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(copies, func(h volume.Holder) bool {
+		d, ok := p.diskOfCopy(vol, h)
+		return ok && roomAboveMinimum(d) < int64(vol.liveBytes())
+	})
 }
 
 // rewriteGain returns how many bytes uploads may take while the running compaction of vol frees its garbage. It is 0,
@@ -213,12 +195,10 @@ func (p *planner) leavesRoomForShards(vol *Volume, copies []volume.Holder) bool 
 // so that the disks regain the room. With more room, uploads get more in proportion.
 func (p *planner) rewriteGain(vol *Volume) int64 {
 	room := p.uploadRoomFor(vol.Entry.Spec)
-	grows := vol.Entry.Coding != nil && vol.growsByRewrite()
-	if !grows || !room.isTight() {
+	if vol.Entry.Coding == nil || !vol.growsByRewrite() || !room.isTight() {
 		return 0
 	}
-	shareForUploads := max(room.volumes, 0.5)
-	return int64(float64(vol.garbageBytes()) * shareForUploads)
+	return int64(float64(vol.garbageBytes()) * max(room.volumes, 0.5))
 }
 
 func (vol *Volume) garbageBytes() int64 { return int64(vol.GarbageShare() * float64(vol.size())) }
@@ -235,12 +215,10 @@ func (p *planner) openByKind(v View, code CodeSettings) (lists [][]*Volume) {
 		if !takesNewFiles(e) || !vol.isBoundForShards(code) || !vol.allCopiesStable(p.candidates) {
 			continue
 		}
-		if i, isListed := index[e.Spec]; isListed {
-			lists[i] = append(lists[i], vol)
-		} else {
-			index[e.Spec] = len(lists)
-			lists = append(lists, []*Volume{vol})
+		if _, listed := index[e.Spec]; !listed {
+			index[e.Spec], lists = len(lists), append(lists, nil)
 		}
+		lists[index[e.Spec]] = append(lists[index[e.Spec]], vol)
 	}
 	for _, list := range lists {
 		slices.SortFunc(list, func(a, b *Volume) int {
@@ -269,11 +247,11 @@ func (s Settings) allowedOpen(spec volume.Spec) int { return max(maxOpen, s.writ
 // while deleted objects are about to free much room. Closing volumes sooner would leave many small ones.
 func (p *planner) closeForRoom(open []*Volume, code CodeSettings, deletedBytes func() int64) []Step {
 	for _, vol := range open {
+		room, limit := p.uploadRoomFor(vol.Entry.Spec), p.sizeLimit(vol)
 		if !p.exceedsRoom(vol) || !p.isWorthClosing(vol, code) {
 			continue
 		}
-		uploadBytes, smallVolumeBytes := p.uploadRoomFor(vol.Entry.Spec).bytes, p.sizeLimit(vol)/smallVolumeDivisor
-		if deletedBytes() > max(uploadBytes, smallVolumeBytes) {
+		if deletedBytes() > max(room.bytes, limit/smallVolumeDivisor) {
 			return nil
 		}
 		return []Step{p.closingStep(vol, "the disks are nearly full")}
