@@ -11,8 +11,8 @@ const (
 	week = 7 * Day
 
 	// The growth is one that the store has reached in growingWeeks of the last comparedWeeks. An import of up to a
-	// week falls into only two of them.
-	comparedWeeks = 4
+	// week falls into only two of them, and so does a deletion.
+	comparedWeeks = 5
 	growingWeeks  = 3
 
 	// The warning begins when fewer than warnDays were left for all of warnAfter, so a month ahead.
@@ -36,7 +36,8 @@ const CalmDays = 60
 
 // Forecast says how fast a store fills. The zero value is that of a store with too few points.
 //
-// It follows the stored bytes, since the usable space also changes with each disk that comes or goes.
+// It follows the stored bytes, since the usable space also changes with each disk that comes or goes. Regular prunes
+// count against the growth. Any other deletion only makes room: the store goes on growing after it.
 type Forecast struct {
 	IsKnown bool
 	PerDay  float64 // bytes by which the store usually grows; 0 if it does not
@@ -45,7 +46,8 @@ type Forecast struct {
 
 	last      Point     // the latest one that has counted
 	peak, low int64     // the most and the fewest bytes in the week up to it
-	swing     int64     // between the most and the fewest bytes in the week before
+	falls     falls     // up to the latest point
+	prune     int64     // the most bytes that a regular prune frees
 	lowFrom   time.Time // since when fewer than warnDays are left; zero if more are
 	warns     bool      // of the usual growth
 	surges    bool
@@ -62,17 +64,23 @@ func (ps Points) Forecast() (f Forecast) {
 // next returns the forecast after one more point, the last of ps. It stays as it is while too little is known.
 func (f Forecast) next(ps Points) Forecast {
 	p := ps[len(ps)-1]
-	peaks, lows := weeklyLevels(ps)
+	f.falls = f.falls.add(ps)
+	prune := f.falls.largestPrune(ps)
+	oneOffDays := f.falls.oneOffDays(prune)
+	peaks, lows := weeklyLevels(ps, oneOffDays)
 	if p.Usable == Unknown || len(peaks) <= growingWeeks {
 		return f
 	}
 	isNewPeak, surgeGoesOn := p.Bytes > f.peak, f.WarnsOfSurge(p)
-	f.surges = surgeGoesOn || isNewPeak && isSurge(ps, peaks, lows)
+	f.surges = surgeGoesOn || isNewPeak && isSurge(ps, peaks, prune.bytes, oneOffDays)
 	f.IsKnown, f.last = true, p
-	f.PerDay = min(dailyRise(peaks), dailyRise(lows)) // either alone may rise by chance in the week beside an import
+	f.PerDay = min(usualRise(peaks), usualRise(lows)) // either alone may rise by chance in the week beside an import
+	// With a rare prune most weeks rise, even if the store does not grow.
+	if prune.isRare {
+		f.PerDay = min(f.PerDay, monthlyRise(peaks), monthlyRise(lows))
+	}
 	f.LatelyPerDay = max(peaks[0].risePerDay(peaks[1]), 0)
-	f.peak, f.low = peaks[0].bytes, lows[0].bytes
-	f.swing = peaks[1].bytes - lows[1].bytes
+	f.peak, f.low, f.prune = peaks[0].bytes, lows[0].bytes, prune.bytes
 	days := f.DaysLeft(p)
 	switch {
 	case days >= warnDays:
@@ -89,11 +97,11 @@ func (f Forecast) next(ps Points) Forecast {
 }
 
 // isSurge reports whether growth has lasted for SurgeDays without slowing, and has taken more room in two weeks than
-// is left. peaks and lows are those of ps.
-func isSurge(ps Points, peaks, lows []level) bool {
+// is left. peaks are those of ps. A peak may be off by what a prune frees.
+func isSurge(ps Points, peaks []level, prune int64, oneOffDays map[time.Time]bool) bool {
 	last := ps[len(ps)-1]
 	before := slices.MaxFunc(peaks[2:], byBytes) // what a monthly prune frees again is no growth
-	if takenInTwoWeeks := peaks[0].bytes - before.bytes; takenInTwoWeeks <= last.Usable+leastSwing(peaks, lows) {
+	if takenInTwoWeeks := peaks[0].bytes - before.bytes; takenInTwoWeeks <= last.Usable+prune {
 		return false
 	}
 	pace := peaks[0].risePerDay(peaks[1])
@@ -101,19 +109,10 @@ func isSurge(ps Points, peaks, lows []level) bool {
 	hasLasted := takenBeforeLastWeek >= pace*surgeLeadDays
 
 	// Nightly backups make new peaks for some days after an import has ended, but at a lower pace.
-	earlier, _ := weeklyLevels(ps.upTo(last.At.Add(-surgeLeadDays * Day)))
+	earlier, _ := weeklyLevels(ps.upTo(last.At.Add(-surgeLeadDays*Day)), oneOffDays)
 	hasJustSlowed := pace < 0.9*earlier[0].risePerDay(earlier[1])
 	isSlowerThanWeekBefore := pace < 0.7*peaks[1].risePerDay(peaks[2])
 	return hasLasted && !hasJustSlowed && !isSlowerThanWeekBefore
-}
-
-// leastSwing returns what backups add and prunes free in a calm week. A peak may be off by that much.
-func leastSwing(peaks, lows []level) int64 {
-	least := peaks[0].bytes - lows[0].bytes
-	for i := range peaks {
-		least = min(least, peaks[i].bytes-lows[i].bytes)
-	}
-	return least
 }
 
 // upTo returns the points that are not later than t.
@@ -136,7 +135,7 @@ func (f Forecast) DaysLeftAt(perDay float64, present Point) int {
 		present = f.last
 	}
 	// What a regular prune has freed is needed again within the week. What was deleted beyond that is room.
-	pruned := min(max(f.peak-present.Bytes, 0), f.swing)
+	pruned := min(max(f.peak-present.Bytes, 0), f.prune)
 	room := max(present.Usable-pruned, 0)
 	return int(min(float64(room)/perDay, Never))
 }
@@ -173,9 +172,15 @@ func (l level) risePerDay(earlier level) float64 {
 
 // weeklyLevels returns the peaks and the low points of the weeks that are compared, the latest first. It passes over
 // weeks without points. A peak counts for the end of its week and a low point for the beginning, whenever a prune runs.
-func weeklyLevels(ps Points) (peaks, lows []level) {
+// What was deleted on oneOffDays counts as never stored.
+func weeklyLevels(ps Points, oneOffDays map[time.Time]bool) (peaks, lows []level) {
 	end, lastAgo := ps[len(ps)-1].At, -1
-	for _, p := range slices.Backward(ps) {
+	var deletedLater int64
+	for i, p := range slices.Backward(ps) {
+		p.Bytes -= deletedLater
+		if i > 0 && ps[i].Bytes < ps[i-1].Bytes && oneOffDays[p.At.Truncate(Day)] {
+			deletedLater += ps[i-1].Bytes - ps[i].Bytes
+		}
 		if ago := int(end.Sub(p.At) / week); ago != lastAgo {
 			if len(peaks) > comparedWeeks {
 				break
@@ -190,14 +195,18 @@ func weeklyLevels(ps Points) (peaks, lows []level) {
 	return peaks, lows
 }
 
-// dailyRise returns by how much weekly levels usually rise in a day; 0 if they do not.
-func dailyRise(levels []level) float64 {
+// usualRise returns by how much weekly levels usually rise in a day; 0 if they do not.
+func usualRise(levels []level) float64 {
 	var rates []float64
 	for i := range len(levels) - 1 {
 		rates = append(rates, levels[i].risePerDay(levels[i+1]))
 	}
 	slices.Sort(rates)
-	usual := rates[len(rates)-growingWeeks]
-	overall := levels[0].risePerDay(levels[len(levels)-1]) // the lower one with a monthly prune
-	return max(min(usual, overall), 0)
+	return max(rates[len(rates)-growingWeeks], 0)
+}
+
+// monthlyRise returns by how much weekly levels have risen in a day, over the last four weeks; 0 if they have not.
+func monthlyRise(levels []level) float64 {
+	monthAgo := levels[min(4, len(levels)-1)]
+	return max(levels[0].risePerDay(monthAgo), 0)
 }

@@ -142,28 +142,71 @@ func TestAJobThatHasRunAwayIsWarnedOfOnce(t *testing.T) {
 	}
 }
 
+// prunedUntil rises by size in each week. It falls back at the end of each, up to the day last.
+func prunedUntil(last, size float64) curve {
+	return func(day float64) float64 { return size * (day - min(7*math.Floor(day/7), last)) / 7 }
+}
+
+// The owner must know a week or more ahead, and from then on without a break.
+func TestAnEarlierDeletionOrAStoppedPruneHidesNoGrowth(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		story
+		daysAhead float64
+	}{
+		"a small clean-up":          {story{stored: []curve{daily(10), ramp(60, 60.1, -100)}}, 23},
+		"a large clean-up":          {story{stored: []curve{daily(10), ramp(60, 60.1, -350)}}, 23},
+		"a clean-up in the warning": {story{stored: []curve{daily(10), ramp(90, 90.1, -200)}}, 43},
+		"one in two sittings":       {story{stored: []curve{daily(10), ramp(90, 90.1, -100), ramp(92, 92.1, -100)}}, 43},
+		"one beside weekly prunes":  {story{stored: []curve{daily(8), pruned(7, 70), ramp(60, 60.1, -200)}}, 23},
+		"a prune stops, 16 days":    {story{stored: []curve{flat(680), prunedUntil(63, 140)}}, 7},
+		"a prune stops, 24 days":    {story{stored: []curve{flat(520), prunedUntil(63, 140)}}, 13},
+		"a prune stops, 50 days":    {story{stored: []curve{prunedUntil(63, 140)}}, 23},
+	} {
+		if c := tc.run(); len(c.changes) != 1 || c.full-c.changes[0] < tc.daysAhead {
+			t.Errorf("%s: full on day %.1f, and the warning changed on the days %.1f", name, c.full, c.changes)
+		}
+	}
+}
+
+// until lets a curve stand still from a day on.
+func until(last float64, c curve) curve {
+	return func(day float64) float64 { return c(min(day, last)) }
+}
+
 func TestNoFalseAlarm(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]story{
-		"a store at rest":          {stored: []curve{flat(990)}},
-		"an import of an hour":     {stored: []curve{ramp(40, 40.04, 950)}},
-		"an import of five days":   {stored: []curve{ramp(40, 45, 950)}},
-		"an import of eight days":  {stored: []curve{ramp(40, 48, 950)}},
-		"two weeks, half the room": {stored: []curve{ramp(40, 54, 490)}},
-		"a first copy of 2 weeks":  {stored: []curve{ramp(0, 14, 950)}},
-		"an import in slow growth": {stored: []curve{daily(0.5), ramp(40, 45, 850)}},
-		"an import while off":      {stored: []curve{ramp(40, 60, 950)}, isOff: between(40, 60)},
-		"a weekly prune":           {stored: []curve{flat(500), pruned(7, 490)}},
-		"a monthly prune":          {stored: []curve{flat(500), pruned(30, 490)}, isOff: between(0, 15)},
-		"a prune and a gap":        {stored: []curve{flat(500), pruned(7, 490)}, isOff: between(38, 55)},
-		"a dead disk":              {stored: []curve{daily(4)}, disks: dent(60, 80, 700), isDown: between(60, 80)},
-		"a day of other files":     {stored: []curve{daily(4)}, disks: dent(60, 61, 700)},
-		"an added disk":            {stored: []curve{flat(900)}, disks: ramp(40, 40.1, 500)},
-		"disks that are taken out": {stored: []curve{flat(300)}, disks: ramp(30, 60, -650)},
+		"a store at rest":           {stored: []curve{flat(990)}},
+		"an import of an hour":      {stored: []curve{ramp(40, 40.04, 950)}},
+		"an import of five days":    {stored: []curve{ramp(40, 45, 950)}},
+		"an import of eight days":   {stored: []curve{ramp(40, 48, 950)}},
+		"two weeks, half the room":  {stored: []curve{ramp(40, 54, 490)}},
+		"a first copy of 2 weeks":   {stored: []curve{ramp(0, 14, 950)}},
+		"an import in slow growth":  {stored: []curve{daily(0.5), ramp(40, 45, 850)}},
+		"an import while off":       {stored: []curve{ramp(40, 60, 950)}, isOff: between(40, 60)},
+		"a weekly prune":            {stored: []curve{flat(500), pruned(7, 490)}},
+		"a daily prune":             {stored: []curve{flat(900), pruned(1, 50)}},
+		"backups and prunes stop":   {stored: []curve{flat(700), until(60, pruned(7, 280))}},
+		"an import that is deleted": {stored: []curve{flat(300), ramp(40, 42, 650), ramp(50, 50.1, -650)}},
+		"a prune and a gap":         {stored: []curve{flat(500), pruned(7, 490)}, isOff: between(38, 55)},
+		"a dead disk":               {stored: []curve{daily(4)}, disks: dent(60, 80, 700), isDown: between(60, 80)},
+		"a day of other files":      {stored: []curve{daily(4)}, disks: dent(60, 61, 700)},
+		"an added disk":             {stored: []curve{flat(900)}, disks: ramp(40, 40.1, 500)},
+		"disks that are taken out":  {stored: []curve{flat(300)}, disks: ramp(30, 60, -650)},
 	} {
 		if c := s.run(); len(c.changes) > 0 || c.full > 0 {
 			t.Errorf("%s: full on day %.1f, and the warning changed on the days %.1f", name, c.full, c.changes)
 		}
+	}
+}
+
+// Limit 30: the first run cannot be told from a clean-up.
+func TestAMonthlyPruneIsKnownFromItsSecondRun(t *testing.T) {
+	t.Parallel()
+	c := story{stored: []curve{flat(500), pruned(30, 490)}, isOff: between(0, 15)}.run()
+	if len(c.changes) != 2 || c.changes[1] > 60.1 {
+		t.Errorf("the warning changed on the days %.1f", c.changes)
 	}
 }
 
@@ -180,7 +223,7 @@ func TestTheWarningEndsWithItsCause(t *testing.T) {
 	}{
 		"a disk is added":                {story{stored: []curve{daily(10)}, disks: ramp(80, 80.01, 2000)}, 80.1},
 		"much is deleted":                {story{stored: []curve{ramp(0, 85, 850), ramp(80, 80.01, -600)}}, 80.1},
-		"the growth stops":               {story{stored: []curve{ramp(0, 80, 800)}}, 80 + 14},
+		"the growth stops":               {story{stored: []curve{ramp(0, 80, 800)}}, 80 + 21},
 		"a job that ran away is stopped": {story{stored: []curve{flat(400), ramp(69, 80, 400)}}, 80 + 7},
 		"its data is deleted":            {story{stored: []curve{flat(400), ramp(69, 80, 400), ramp(80, 80.01, -400)}}, 80.1},
 	} {
@@ -207,6 +250,14 @@ func backups(r *rand.Rand, perNight, kept float64) curve {
 	return func(day float64) float64 { return stored[int(math.Round(day*24))] }
 }
 
+// unevenWeeks returns the curve of a store that grows by 60 to 240 GiB in each week, and is then pruned.
+func unevenWeeks(seed uint64) curve {
+	return func(day float64) float64 {
+		size := 60 + 180*rand.New(rand.NewPCG(seed, uint64(day/7))).Float64()
+		return pruned(7, size)(day)
+	}
+}
+
 // outages returns three times of up to two days in which the host is off.
 func outages(r *rand.Rand) func(float64) bool {
 	var all []func(float64) bool
@@ -230,8 +281,9 @@ func TestSeededStores(t *testing.T) {
 		from := 100 * r.Float64()
 		imported := ramp(from, from+0.1+6*r.Float64(), 600)
 		for name, s := range map[string]story{
-			"an import": {stored: []curve{flat(100), imported, backups(r, 20, 0)}},
-			"outages":   {stored: []curve{flat(700), backups(r, 20, 0)}, isOff: outages(r)},
+			"an import":    {stored: []curve{flat(100), imported, backups(r, 20, 0)}},
+			"uneven weeks": {stored: []curve{flat(600), unevenWeeks(seed)}},
+			"outages":      {stored: []curve{flat(700), backups(r, 20, 0)}, isOff: outages(r)},
 		} {
 			if c := s.run(); len(c.changes) > 0 || c.full > 0 {
 				t.Errorf("seed %d: a store with %s that does not grow: %+v", seed, name, c)
@@ -244,6 +296,11 @@ func TestSeededStores(t *testing.T) {
 		runaway := story{stored: []curve{flat(100), backups(r, 20, 0), nightly(ramp(30+from/2, 60+from/2, 1200))}}
 		if c := runaway.run(); len(c.changes) != 1 || c.full-c.changes[0] < 5 {
 			t.Errorf("seed %d: a job that runs away: %+v", seed, c)
+		}
+		cleanUp := ramp(30+from/2, 30.1+from/2, -100-200*r.Float64())
+		cleaned := story{stored: []curve{flat(100), backups(r, 20, 0.6), cleanUp}}
+		if c := cleaned.run(); len(c.changes)%2 != 1 || c.full-c.changes[len(c.changes)-1] < 10 {
+			t.Errorf("seed %d: a store that grows, with a clean-up: %+v", seed, c)
 		}
 	}
 }
