@@ -6,6 +6,7 @@
 //
 //	status.go    what a Watcher sees
 //	tracker.go   when a problem is due, and when it has ended
+//	memory.go    how those waits outlast a restart
 //	report.go    what a message says
 //	outlet.go    when one channel gets a message
 package alerts
@@ -71,6 +72,7 @@ type Options struct {
 	Settings func() Settings // as they are now
 	Status   func(context.Context) Status
 	Notes    Notes            // nil if nothing is shared
+	Waits    File             // nil if they begin anew at each start
 	Now      func() time.Time // the masters' time
 	Address  string           // of this host
 	Network  channel.Network
@@ -100,6 +102,14 @@ func New(o Options) *Watcher {
 
 // Run watches until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
+	var memory *memory
+	if w.Waits != nil {
+		memory = newMemory(w.Waits)
+		memory.restore(&w.tracker)
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		writing.Go(func() { memory.write(ctx) })
+	}
 	for last := time.Now(); ; {
 		select {
 		case <-ctx.Done():
@@ -109,6 +119,9 @@ func (w *Watcher) Run(ctx context.Context) {
 		step := min(time.Since(last), longestStep)
 		last = time.Now()
 		w.check(ctx, step)
+		if memory != nil {
+			memory.note(&w.tracker)
+		}
 	}
 }
 

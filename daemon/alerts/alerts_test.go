@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,6 +31,7 @@ type world struct {
 	network  channel.Network
 	watchers [3]*alerts.Watcher
 	stops    [3]func()
+	files    [3]file
 	read     int // messages that the test has seen
 
 	mu       sync.Mutex
@@ -61,6 +63,27 @@ func inWorld(t *testing.T, test func(w *world)) {
 	})
 }
 
+// file is the part of a master's disk that its Watcher uses.
+type file struct {
+	text   atomic.Value
+	writes atomic.Int64
+	hangs  atomic.Pointer[chan struct{}] // a write waits until that is closed
+}
+
+func (f *file) Read() (string, error) {
+	text, _ := f.text.Load().(string)
+	return text, nil
+}
+
+func (f *file) Write(text string) error {
+	if hangs := f.hangs.Load(); hangs != nil {
+		<-*hangs
+	}
+	f.writes.Add(1)
+	f.text.Store(text)
+	return nil
+}
+
 func masterID(i int) cluster.NodeID { return cluster.NodeID(fmt.Sprint("m", i)) }
 
 func (w *world) start(i int) {
@@ -68,6 +91,7 @@ func (w *world) start(i int) {
 	w.watchers[i] = alerts.New(alerts.Options{
 		Settings: func() (s alerts.Settings) { w.change(func() { s = w.settings }); return s },
 		Status:   func(context.Context) alerts.Status { return w.status(i) },
+		Waits:    &w.files[i],
 		Notes:    w, Now: time.Now, Address: fmt.Sprint("10.0.0.", i), Network: w.network, Log: slog.New(slog.DiscardHandler),
 	})
 	var running sync.WaitGroup
@@ -253,6 +277,56 @@ func TestFailoversAndRestartsNeitherLoseNorAddAMessage(t *testing.T) {
 			w.start(i)
 		}
 		w.wantMessage(time.Hour, "No longer listed:\n- disk /d1 is dead")
+	})
+}
+
+// restartAll stops all masters for the time d.
+func (w *world) restartAll(d time.Duration) {
+	for _, stop := range w.stops {
+		stop()
+	}
+	time.Sleep(d)
+	for i := range w.watchers {
+		w.start(i)
+	}
+}
+
+func TestMastersThatKeepDyingStillTell(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.list(deadDisk("/d1"))
+		for range 4 {
+			time.Sleep(2 * time.Minute)
+			w.restartAll(5 * time.Second)
+		}
+		w.wantMessage(0, "disk /d1 is dead")
+	})
+}
+
+func TestAWaitDoesNotOutlastALongStop(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.list(deadDisk("/d1"))
+		w.wantSilence(4 * time.Minute)
+		w.restartAll(time.Hour)
+		w.wantSilence(4 * time.Minute)
+	})
+}
+
+func TestOnlyAWaitThatChangesIsWrittenAndNoWriteHoldsUpAMessage(t *testing.T) {
+	inWorld(t, func(w *world) {
+		if n := w.files[0].writes.Load(); n > 0 {
+			t.Errorf("a healthy store has written %d times", n)
+		}
+		hangs := make(chan struct{})
+		w.files[0].hangs.Store(&hangs)
+		w.list(deadDisk("/d1"))
+		w.wantMessage(6*time.Minute, "disk /d1 is dead", "(10.0.0.0)")
+		close(hangs)
+		w.wantSilence(time.Hour)
+		before := w.files[0].writes.Load()
+		w.wantSilence(time.Hour)
+		if n := w.files[0].writes.Load() - before; n > 0 {
+			t.Errorf("a lasting problem has caused %d more writes", n)
+		}
 	})
 }
 

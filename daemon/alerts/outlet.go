@@ -121,10 +121,10 @@ func (o *outlet) send(ctx context.Context, status Status, r report) {
 	})
 	switch {
 	case err == nil:
-		o.noteDelivery(status, r)
+		o.noteDelivery(status, r, nil)
 	case errors.Is(err, channel.ErrPartly): // another attempt would repeat it for the others
 		o.Log.Warn("a message to the owner was refused for a recipient", "channel", o.name, "err", err)
-		o.noteDelivery(status, r)
+		o.noteDelivery(status, r, err)
 	case ctx.Err() == nil:
 		o.noteFailure(err)
 	}
@@ -138,7 +138,8 @@ func (o *outlet) noteFailure(err error) {
 	o.failure, o.failedAt = err, time.Now()
 }
 
-func (o *outlet) noteDelivery(status Status, r report) {
+// noteDelivery remembers what the channel was told. refusal is nil unless some recipients did not get it.
+func (o *outlet) noteDelivery(status Status, r report, refusal error) {
 	o.Log.Info("a message was sent to the owner", "channel", o.name, "health", status.Health)
 	o.failure, o.waitingSince = nil, time.Time{}
 	o.sent = record{At: o.Now().Round(0), Problems: r.told}
@@ -148,7 +149,11 @@ func (o *outlet) noteDelivery(status Status, r report) {
 	if state, err := json.Marshal(o.sent); err == nil && o.Notes != nil {
 		o.Notes.Observe(o.topic(), string(state), func(string) cluster.Note {
 			what := fmt.Sprintf("Master %s has sent a message to %s: %s", o.Address, o.name, status.Health)
-			return cluster.Note{Kind: cluster.EventProblem, Severity: cluster.SeverityInfo, What: what}
+			note := cluster.Note{Kind: cluster.EventProblem, Severity: cluster.SeverityInfo, What: what}
+			if refusal != nil {
+				note.Severity, note.What = cluster.SeverityWarn, fmt.Sprintf("%s (%v)", what, refusal)
+			}
+			return note
 		})
 	}
 }

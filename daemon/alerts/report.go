@@ -159,7 +159,7 @@ func (t *trouble) sentence() string { return shorten(t.problems.String(), maxWha
 
 func shorten(text string, limit int) string {
 	if characters := []rune(text); len(characters) > limit {
-		return string(characters[:limit]) + "…"
+		return string(characters[:limit]) + "..." // in ASCII, so that a header needs no encoding
 	}
 	return text
 }

@@ -37,6 +37,7 @@ const (
 	BackupByFile    = "backed-up-by"   // that time again, and the latest format that the backup's command knows
 	BackupProofFile = "backup-proof"   // what the last backup knew of the data in its place
 	HistoryFile     = "history"        // hourly figures of the store, kept by masters
+	AlertWaitsFile  = "alert-waits"    // how long each problem has been listed, kept by masters
 	lockFile        = "lock"
 )
 

@@ -87,6 +87,25 @@ func TestThreeMastersTellOfLostHostsOnce(t *testing.T) {
 	})
 }
 
+func TestMastersThatKeepDyingTellOfALostHost(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c, inbox := startWithInbox(t)
+		lost, others := c.Nodes[0], c.Nodes[1:]
+		lost.Kill()
+		for range 3 {
+			time.Sleep(3 * time.Minute)
+			for _, n := range others {
+				n.Kill()
+			}
+			for _, n := range others {
+				n.Start()
+			}
+		}
+		wantMessages(t, inbox, time.Minute, "master "+lost.Self.MasterHTTP+" is down")
+	})
+}
+
 func TestARollingRestartTellsNothing(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
