@@ -158,6 +158,11 @@ func quorumProblems(v cluster.View, self string, wrongKeyHosts []string) []clust
 	}
 	up, needed := voters-len(down), voters/2+1
 	p := cluster.ViewProblem{Severity: cluster.SeverityError, What: fmt.Sprintf("no master leads: %d of %s %s up, and electing a leader takes %d", up, volume.Count(voters, "master"), volume.Agree(up, "is", "are"), needed)}
+	if up == 1 && voters == 1 {
+		p.What = "no master leads, although the only one is up; unless it has just started, its disk has probably failed"
+		p.First = "wait a moment for the election; if it does not end, weedd doctor on that host checks the disks"
+		return []cluster.ViewProblem{p}
+	}
 	if up >= needed {
 		p.First = "wait a moment for the election; if it does not end, weedd doctor on each master checks the disks and the network"
 		return append(down, p)
