@@ -38,7 +38,7 @@ func checkMessages(f Facts, found *findings) {
 		if f.Self == nil && strings.Contains(fault, fs.ErrPermission.Error()) { // only for this user, perhaps
 			continue
 		}
-		found.warn(fault, "put one URL into that file, let weedd's user read it, and run weedd alerts test")
+		found.warn(fault, "put one URL into that file, let weedd's user read it, and run weedd alerts test; the unit sees no file in /tmp or in a home directory")
 	}
 }
 
