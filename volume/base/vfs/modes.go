@@ -36,7 +36,17 @@ func CheckPrivate(path string, info fs.FileInfo, mode fs.FileMode) error {
 	if info.Mode().Perm()&0o027 == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s has mode %04o, which gives other users access; %s", path, info.Mode().Perm(), HowToMakePrivate(path, info, mode))
+	advice := HowToMakePrivate(path, info, mode)
+	if isReadByGroup := mode&0o040 != 0; isReadByGroup && isOnlyRoots(info) && os.Geteuid() == 0 {
+		advice += fmt.Sprintf("; the package's user weedd also needs `chgrp weedd %s`", volume.ShellQuote(path))
+	}
+	return fmt.Errorf("%s has mode %04o, which gives other users access; %s", path, info.Mode().Perm(), advice)
+}
+
+// isOnlyRoots reports whether both the owner and the group of a file are root.
+func isOnlyRoots(info fs.FileInfo) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Uid == 0 && stat.Gid == 0
 }
 
 // HowToMakePrivate says how the file at path gets a mode such as 0600, in a way that works on its mount, and

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -43,6 +44,23 @@ func TestOnlyAReaderWhoWouldBeLockedOutMustBecomeTheOwner(t *testing.T) {
 	for reader, want := range map[int]int{owner: 0, owner + 1: owner + 1} {
 		if got := ownerNeeded(info, reader); got != want {
 			t.Errorf("reader %d: owner %d, want %d", reader, got, want)
+		}
+	}
+}
+
+func TestRootIsToldToGiveAFileOfTheGroupToWeedd(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	if err := errors.Join(os.WriteFile(path, nil, 0o644), os.Chmod(path, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	isRoot := os.Geteuid() == 0 && os.Getegid() == 0
+	for mode, want := range map[fs.FileMode]bool{0o640: isRoot, 0o600: false} {
+		if err := CheckPrivate(path, info, mode); strings.Contains(err.Error(), "chgrp weedd") != want {
+			t.Errorf("for mode %o: %v", mode, err)
 		}
 	}
 }
