@@ -39,7 +39,7 @@ func (g *Gateway) explain(r *s3request.Request, err error) *s3error.Error {
 		return refusal
 	}
 	if missing, ok := errors.AsType[*seal.MissingKeyError](err); ok { // an id is no secret, so anybody may learn it
-		return s3error.New(s3error.ServiceUnavailable, `This node lacks the encryption key %s. Nothing is lost; "weedd status" says what to do.`, missing.ID)
+		return s3error.New(s3error.ServiceUnavailable, `This node lacks the encryption key %s. The data can be read again once the key is back; "weedd status" says what to do.`, missing.ID)
 	}
 	for _, t := range translations {
 		if !volume.IsAny(err, t.errs...) {
