@@ -241,7 +241,7 @@ var nodeCases = []problemCase{
 		l.forecast = past.Forecast()
 		return l, func() { l.disks(200_000, "a") }
 	}},
-	{is: "full-soon", when: "in a surge", says: "as in the last week, by 1000 B a day; look in", cause: func(t *testing.T) (*lab, func()) {
+	{is: "full-soon", when: "in a surge", says: "as in the last week, by 1000 B a day; find the job", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.disks(20_000, "a")
 		var past history.Points

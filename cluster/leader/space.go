@@ -199,8 +199,9 @@ func surgeProblem(forecast history.Forecast, present history.Point) cluster.View
 	days := max(forecast.DaysLeftAt(forecast.LatelyPerDay, present), 1)
 	p := warnProblem(fullSoon, "the store will be full in about %s if it goes on growing as in the last week, by %s a day",
 		volume.Count(days, "day"), cluster.Bytes(int64(forecast.LatelyPerDay)))
-	return withFirstStep(p, "look in weedd s3 bucket list for a bucket that is larger than it should be, stop its job, "+
-		"and delete what it has added; if you want this data, make sure that all of it will fit, or add a disk")
+	return withFirstStep(p, "find the job that writes too much, stop it, and delete what it has added; "+
+		"weedd status shows the size of each collection, and weedd s3 bucket list that of each bucket; "+
+		"if you want this data, make sure that all of it will fit, or add a disk")
 }
 
 func isDrained(v *cluster.View, node volume.NodeID) bool {
