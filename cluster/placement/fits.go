@@ -55,7 +55,8 @@ func (s *candidate) roomFor(disk volume.DiskType, volumeSize int64) int64 {
 
 // fitsRebuild reports whether s has room for n more bytes of the volume. Normally room for uploads must be left. The
 // rebuild may take that room if the volume can bear no further loss, an operator empties one of its disks, or each node
-// needs one of its shards. Even then half a volume stays free for making shards, by which a full store frees itself.
+// needs one of its shards. If the spec goes into shards, half a volume stays free even then, since a full store frees
+// itself by making them.
 func (d *draft) fitsRebuild(s *candidate, n int64) bool {
 	size, disk, isCoded := d.vol.size(), d.diskTypeOf(s, &d.next), d.settings.putsIntoShards(d.next.Spec)
 	isDrained := func(h volume.Holder) bool { return d.beingDrained(d.vol, h) }

@@ -40,7 +40,7 @@ func (m *Import) Prove(ctx context.Context) (checks []Check, _ error) {
 }
 
 // Compare checks all buckets, also the finished ones. It changes no object or setting. It saves what it finds about
-// an unfinished bucket in that bucket's record.
+// an unfinished bucket in that bucket's record, if it has one.
 func (m *Import) Compare(ctx context.Context) (checks []Check, _ error) {
 	for _, b := range m.Buckets {
 		b.reconsiderForComparison()
