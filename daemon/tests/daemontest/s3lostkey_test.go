@@ -120,8 +120,8 @@ func TestTheGuideForALostKeyBringsBackWhatTheLastReadableBackupHas(t *testing.T)
 		}
 
 		h.run(0, h.backupLine(), "does not count as good")
-		accept := regexp.MustCompile(`--accept-lost-key ID`).FindString(guide)
-		if said := h.say(0, h.backupLine()+" --keep-last 1 "+strings.Replace(accept, "ID", lost, 1), "removed 4 backups of 5"); strings.Contains(said, "warning") {
+		accept := regexp.MustCompile(`--accept-lost-key KEY-ID`).FindString(guide)
+		if said := h.say(0, h.backupLine()+" --keep-last 1 "+strings.Replace(accept, "KEY-ID", lost, 1), "removed 4 backups of 5"); strings.Contains(said, "warning") {
 			t.Errorf("the loss is accepted:\n%s", said)
 		}
 		h.run(0, "backup list /b", "accepted as lost: the encryption key "+lost)
