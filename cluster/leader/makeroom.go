@@ -152,8 +152,8 @@ func (r *roomMaker) holdsBackGrowth(view placement.View, spec volume.Spec, now t
 	return now.Sub(r.heldBackAt) < forecastLag
 }
 
-// isUrgent reports whether uploads need the room that conversions and compactions free. These then do not yield to
-// clients; see volume.Orders.Pressed.
+// isUrgent reports whether uploads need the room that conversions and compactions free. If so, that work does not
+// yield to clients; see volume.Orders.Pressed.
 func (r *roomMaker) isUrgent(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

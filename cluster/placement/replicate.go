@@ -165,7 +165,8 @@ func (d *draft) largestFittingSubset(copies []volume.Holder) (best []volume.Hold
 	return best, ok
 }
 
-// subsetAround returns those of copies that fit a layout with the most copies in the rack of anchor.
+// subsetAround goes through copies in order, and keeps each that fits the placement beside those already kept.
+// The rack of anchor is the main one, which gets the most copies.
 func (d *draft) subsetAround(anchor volume.NodeID, copies []volume.Holder) (fit []volume.Holder) {
 	for _, h := range copies {
 		if d.fitsAround(d.next.Spec.Placement, append(volume.NodesOf(fit), h.Node), anchor) {

@@ -40,7 +40,7 @@ func (p *planner) reconcileInShards(vol *Volume) (Step, bool) {
 			return d.toStep()
 		}
 	}
-	return d.cancelCoding()
+	return d.cancelCoding() // only if it is stuck
 }
 
 // demoteBadCopies takes the bad copies of a volume in shards out of sync, provided that a copy in sync is known to be

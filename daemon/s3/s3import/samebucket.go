@@ -40,8 +40,9 @@ func (m *Import) checkDrained(ctx context.Context, b *Bucket) error {
 		"and repeat the import: " + m.commandFor(b, "--abort"))
 }
 
-// checkSame fails if the source's bucket seems to be a new one: only weedd has versions from before its creation.
-// Another date of creation alone proves nothing, since some servers renew it with each change of a setting.
+// checkSame fails if the source's bucket seems to be a new one. That is so if weedd has a version from before that
+// bucket was created, and the source has none. Another date of creation alone proves nothing, since some servers renew
+// it with each change of a setting.
 func (b *Bucket) checkSame(ctx context.Context, source *Source) error {
 	if b.stored == nil || b.hasSameDate() {
 		return nil

@@ -259,8 +259,8 @@ func (r *run) read(ctx context.Context, name string) (storedKey, error) {
 	return storedKey{*answer.Key, answer.Policies}, nil
 }
 
-// put stores a key with the tags of its origin, and notes that as a change. A dry run only notes it. replaced is the
-// stored key that it replaces, or nil.
+// put stores a key with the tags of its origin, which include state. It notes that as a change, unless the key only
+// gets those tags. A dry run only notes it. replaced is the stored key that it replaces, or nil.
 func (r *run) put(ctx context.Context, command metadata.PutKey, state string, replaced *metadata.Key) error {
 	command.Replace, command.Was = replaced != nil, replaced
 	command.Key.Further = slices.Clone(command.Key.Further)
