@@ -38,7 +38,7 @@ func CheckPrivate(path string, info fs.FileInfo, mode fs.FileMode) error {
 	}
 	advice := HowToMakePrivate(path, info, mode)
 	if isReadByGroup := mode&0o040 != 0; isReadByGroup && isOnlyRoots(info) && os.Geteuid() == 0 {
-		advice += fmt.Sprintf("; the package's user weedd also needs `chgrp weedd %s`", volume.ShellQuote(path))
+		advice += "; with the package, also give the file to the group weedd"
 	}
 	return fmt.Errorf("%s has mode %04o, which gives other users access; %s", path, info.Mode().Perm(), advice)
 }

@@ -59,7 +59,7 @@ func TestRootIsToldToGiveAFileOfTheGroupToWeedd(t *testing.T) {
 	}
 	isRoot := os.Geteuid() == 0 && os.Getegid() == 0
 	for mode, want := range map[fs.FileMode]bool{0o640: isRoot, 0o600: false} {
-		if err := CheckPrivate(path, info, mode); strings.Contains(err.Error(), "chgrp weedd") != want {
+		if err := CheckPrivate(path, info, mode); strings.Contains(err.Error(), "the group weedd") != want {
 			t.Errorf("for mode %o: %v", mode, err)
 		}
 	}
