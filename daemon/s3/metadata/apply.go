@@ -31,6 +31,7 @@ func Apply(b Batch, index uint64, e Entry) ([]Outcome, error) {
 		outcomes[i] = applyOnce(w, &e.Commands[i])
 		outcomes[i].Woken, w.woken = w.woken, nil
 	}
+	w.saveTrashes()
 	if w.err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, w.err)
 	}
@@ -105,6 +106,7 @@ func execute(w *writer, c *Command) (Result, error) {
 	// A command without Revised is decided by the rules of older builds, so that all members reach the same outcome.
 	who.Unrevised = !c.Revised && who.Policies == nil // no older build has seen a key with policies
 	w.who, w.via, w.caller = who, c.Via, &c.Caller
+	w.remover = Remover{Key: who.Name, Admin: who.Admin}
 	w.rewinds = !c.UndoableTo.IsZero()
 	w.policyVersion = max(basePolicyVersion, c.PolicyVersion)
 	switch kind := commandKinds[name]; {
@@ -134,7 +136,7 @@ func executeInBucket(w *writer, c *Command, kind commandKind) (Result, error) {
 	if err := checkTime(a.bucket, c); err != nil { // no retention or lifecycle period begins while clocks disagree
 		return Result{}, err
 	}
-	if err := checkUndoable(a.bucket, c.UndoableTo, w.state.Now); err != nil {
+	if err := checkUndoable(w, a.bucket, c.UndoableTo); err != nil {
 		return Result{}, err
 	}
 	result, err := kind.inBucket(w, &a, c)
@@ -176,7 +178,7 @@ func (c *Command) content() *Content {
 }
 
 // operations returns the names of the pointers that are set in a command or a query.
-func operations[M Command | Query](m *M) (set []string) {
+func operations[M Command | Query | ChangeTrash](m *M) (set []string) {
 	v := reflect.ValueOf(m).Elem()
 	for i := range v.NumField() {
 		if field := v.Field(i); field.Kind() == reflect.Pointer && !field.IsNil() {
@@ -187,7 +189,7 @@ func operations[M Command | Query](m *M) (set []string) {
 }
 
 // oneOperation returns the name of the pointer that is set. It refuses a command or a query that has none, or several.
-func oneOperation[M Command | Query](m *M) (string, error) {
+func oneOperation[M Command | Query | ChangeTrash](m *M) (string, error) {
 	set := operations(m)
 	if len(set) != 1 {
 		return "", s3error.New(s3error.InternalError, "The request names %d operations instead of one.", len(set))

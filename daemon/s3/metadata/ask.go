@@ -112,6 +112,12 @@ func answerInStore(r *reader, who rights.Principal, q *Query) (Answer, error) {
 		return listGarbage(r, q.Garbage), nil
 	case q.Unreferenced != nil:
 		return findUnreferenced(r, q.Unreferenced)
+	case q.Trashes != nil:
+		return listTrashes(r, *q.Trashes), nil
+	case q.ListTrash != nil:
+		return listTrash(r, q.Bucket.Name, q.ListTrash), nil
+	case q.Histories != nil:
+		return listHistories(r, q.Bucket.Name, q.Histories), nil
 	case q.BlobRows != nil:
 		return listBlobRows(r, q.BlobRows), nil
 	}

@@ -141,6 +141,7 @@ func deleteBucket(w *writer, b *bucket) error {
 	setLifecycle(w, b, nil)
 	setNotifications(w, b, nil)
 	unbindTargets(w, b)
+	w.leaveTrash(b)
 	w.batch.Delete(rightKey(b.Owner, b.name))
 	w.batch.Delete(idKey(settingsTable, b.ID))
 	w.batch.Delete(idKey(corsTable, b.ID))

@@ -107,6 +107,10 @@ type Command struct {
 	ChangePolicy    *ChangePolicy
 	ChangeGroup     *ChangeGroup
 	NarrowAccessKey *NarrowAccessKey
+
+	// Only admins send these.
+	ChangeTrash    *ChangeTrash
+	ReturnVersions *ReturnVersions
 }
 
 // commandKind is all that follows from the operation of a command.
@@ -165,6 +169,12 @@ var commandKinds = map[string]commandKind{
 	},
 	"Replicate": {since: 4, inBucket: func(w *writer, a *access, c *Command) (Result, error) { return replicate(w, a, c.Replicate) }},
 	"Expire":    {inBucket: func(w *writer, a *access, c *Command) (Result, error) { return expire(w, a.bucket, c.Expire) }},
+
+	// The trash.
+	"ChangeTrash": {since: TrashVersion, report: reportChangeTrash, inStore: changeTrash},
+	"ReturnVersions": {since: TrashVersion, inBucket: func(w *writer, a *access, c *Command) (Result, error) {
+		return returnVersions(w, a, c.ReturnVersions)
+	}},
 
 	// The import of a bucket.
 	"Import": {since: 5, report: reportImport, inBucket: func(w *writer, a *access, c *Command) (Result, error) { return importStep(w, a, c.Bucket, c.Import) }},
@@ -308,7 +318,7 @@ type Result struct {
 	Bucket   BucketID     // of CreateBucket
 	Object   *Object      // of PutObject, UpdateObject and CompleteUpload; as in listings
 	UploadID string       // of CreateUpload
-	Refused  []RefusedKey // of DeleteObjects
+	Refused  []RefusedKey // of DeleteObjects and ReturnVersions
 	Deleted  []Deleted    // of DeleteObjects, if the bucket has or had versioning
 	Expired  []Expired    // of Expire
 	Aborts   *s3rules.Due // of CreateUpload, if a lifecycle rule will abort it
@@ -317,8 +327,10 @@ type Result struct {
 	DroppedEvents int       // of DropEvents
 	DroppedUntil  Sequencer // likewise; "" once it has seen the whole backlog
 
-	More    bool   // of FinishImport and AbortImport: the step must be sent again
-	NextKey string // for Import.FromKey
+	More    bool   // of FinishImport, AbortImport, ReleaseTrash and EmptyTrash: the step must be sent again
+	NextKey string // for Import.FromKey and EmptyTrash.FromKey
+
+	Released TrashUsage // of ReleaseTrash and EmptyTrash
 }
 
 // Deleted says what became of one key of a DeleteObjects.
@@ -328,9 +340,9 @@ type Deleted struct {
 	DeleteMarker bool      // that version is one
 }
 
-// RefusedKey says why one key of a DeleteObjects stays.
+// RefusedKey says why one key of a DeleteObjects or a ReturnVersions stays.
 type RefusedKey struct {
-	Index   int // in DeleteObjects.Objects
+	Index   int // among the keys of the command
 	Code    string
 	Message string
 }

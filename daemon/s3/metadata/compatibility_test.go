@@ -47,6 +47,7 @@ var fieldsByUse = map[string]string{
 	"tags in CreateBucket":                          "CreateBucket.Tags",
 	"the requests below":                            "Command.Revised Caller.Referer UpdateObject.PutsNoTags PutKey.Was Command.Via LifecycleRule.Spelling",
 	"the role of a replica":                         "UpdateBucket.Replica Command.Replicate",
+	"the trash":                                     "Command.ChangeTrash Command.ReturnVersions UpdateBucket.NoTrash",
 	"trust rules":                                   "Key.Trust",
 	"web sites":                                     "UpdateBucket.Website",
 	"webhooks, mirrors, replicas":                   "Command.PutTarget Command.DeleteTarget Command.SteerTarget Command.Delivered Command.Requeue Command.ResealTarget",

@@ -49,7 +49,7 @@ func completeUpload(w *writer, a *access, c *CompleteUpload) (Result, error) {
 	}
 	for _, part := range omitted {
 		w.batch.Delete(partKey(u.id(), part.Number))
-		w.discardContent(part.Content, part.Size)
+		w.discardContent(part.Content, part.Size, w.state.Now)
 	}
 	handOverParts(w, b, u, chosen)
 	o.objectHead = versions.newVersion(o.objectHead)

@@ -51,6 +51,6 @@ func discardRefused(w *writer, blobs []Blob) {
 		}
 	}
 	if len(own) > 0 {
-		w.discardContent(w.addContent(contentOwner{}, own), sizeOf(own))
+		w.discardContent(w.addContent(contentOwner{}, own), sizeOf(own), w.state.Now)
 	}
 }

@@ -17,9 +17,9 @@ type garbageTotals struct {
 	Oldest          time.Time // scans begin here, after the tombstones of what was collected
 }
 
-func (g *garbageTotals) add(now time.Time, contents int, size int64) {
-	if g.Contents == 0 || now.Before(g.Oldest) { // ResetTime can take the time back
-		g.Oldest = now
+func (g *garbageTotals) add(since time.Time, contents int, size int64) {
+	if g.Contents == 0 || since.Before(g.Oldest) { // as for what leaves the trash, or after ResetTime
+		g.Oldest = since
 	}
 	g.Contents += int64(contents)
 	g.Bytes += size

@@ -53,8 +53,8 @@ func (uses *KeyUses) countBlob(b Blob, n int64) {
 	uses.add(KeyUse{ID: b.Seal.Key, Blobs: n, Bytes: n * b.Size})
 }
 
-// StoredBytes returns the plain size of all blobs that have a row, garbage included.
-func (s *Summary) StoredBytes() int64 { return s.Usage.Bytes + s.GarbageBytes }
+// StoredBytes returns the plain size of all blobs that have a row, trash and garbage included.
+func (s *Summary) StoredBytes() int64 { return s.Usage.Bytes + s.Trash.Usage.Bytes + s.GarbageBytes }
 
 // PlainBytes returns how much of StoredBytes is not sealed.
 func (s *Summary) PlainBytes() int64 {

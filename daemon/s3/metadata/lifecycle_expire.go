@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"time"
 
 	"weedd/daemon/s3/api/s3error"
@@ -9,6 +10,9 @@ import (
 
 // MaxExpiries is the most items of one Expire. It bounds the time for which that delays other writes.
 const MaxExpiries = 200
+
+// unnamedRule stands in a Remover for the id of a rule that has none.
+const unnamedRule = "without an id"
 
 // Expire deletes what lifecycle rules have made due. Apply checks each item against the bucket's
 // present rules and the store's time, and skips it unless it still is due.
@@ -81,6 +85,7 @@ func expireIfDue(w *writer, b *bucket, item Expiry) (Expired, bool) {
 	if !due.IsReached(w.state.Now) {
 		return Expired{}, false
 	}
+	w.remover = Remover{Rule: cmp.Or(due.Rule, unnamedRule)}
 	if err := remove(); err != nil { // the version is locked
 		return Expired{}, false
 	}

@@ -30,17 +30,22 @@ func putObject(w *writer, a *access, c *PutObject) (Result, error) {
 
 // objectOf stores a content, and returns a version that consists of it.
 func objectOf(w *writer, b *bucket, key string, head objectHead, c Content) *object {
-	owner := contentOwner{Bucket: b.name, Key: key}
-	if head.HasID { // the null version is found without its rank
-		owner.Version = head.Rank
-	}
 	head.Size, head.SealedBytes, head.MD5 = sizeOf(c.Blobs), sealedSizeOf(c.Blobs), c.MD5
 	head.Customer = c.Customer
-	o := &object{head, objectTail{Content: w.addContent(owner, c.Blobs)}}
+	o := &object{head, objectTail{Content: w.addContent(ownerOfVersion(b, key, head), c.Blobs)}}
 	if len(c.Blobs) <= maxInlineBlobs { // with this copy, a download need not read the row of the content
 		o.Blobs = c.Blobs
 	}
 	return o
+}
+
+// ownerOfVersion returns the owner of the one content of a version.
+func ownerOfVersion(b *bucket, key string, head objectHead) contentOwner {
+	owner := contentOwner{Bucket: b.name, Key: key}
+	if head.HasID { // the null version is found without its rank
+		owner.Version = head.Rank
+	}
+	return owner
 }
 
 // check decides a condition for a version, which is nil if there is none (rule N2).
@@ -149,7 +154,7 @@ func deleteObjects(w *writer, a *access, c *DeleteObjects) (Result, error) {
 }
 
 // deleteObject checks the rights and the condition of the deletion d, and carries it out on s, the versions of its key.
-// With a version id it removes that version for good. Without one it deletes the current object, which in a bucket with
+// With a version id it removes that version. Without one it deletes the current object, which in a bucket with
 // versioning adds a delete marker. The result is valid only if the error is nil.
 func deleteObject(s *stack, a *access, d Deletion, bypassGovernance bool) (Deleted, error) {
 	if err := cmp.Or(CheckKey(d.Key), a.requireDeletion(d), checkReachable(a.bucket, d.Key)); err != nil {

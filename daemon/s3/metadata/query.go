@@ -84,6 +84,11 @@ type Query struct {
 	NamedPolicies, Groups *Selection // for admins
 
 	DeniedIn *string // for admins: the buckets whose policy has a denial that names this key; only their names
+
+	// Only admins ask these.
+	Trashes   *Page // those of the buckets, also of deleted ones, with a summary
+	ListTrash *TrashPage
+	Histories *HistoryPage
 }
 
 // Answer is the answer to a query. Bucket is set for each query that names one; GetBucket adds
@@ -134,6 +139,10 @@ type Answer struct {
 
 	NamedPolicies []NamedPolicy // of NamedPolicies
 	Groups        []Group       // of Groups
+
+	Trashes   []BucketTrash    // of Trashes and Histories
+	Trashed   []TrashedVersion // of ListTrash
+	Histories []History        // of Histories
 }
 
 // Page selects a page of a listing. A Limit of 0 selects no objects, uploads or parts, as in S3.
@@ -208,6 +217,8 @@ type Summary struct {
 
 	Targets       int64 // without watches
 	TargetSecrets int64 // how many of them have one
+
+	Trash Trash
 }
 
 // IsRecovered reports whether the metadata was recovered or has lost entries, and the operator has not yet
@@ -245,11 +256,12 @@ type BlobRows struct {
 type BlobRow struct {
 	Blob        Blob
 	Content     ContentID
-	Bucket, Key string    // of the object or the upload; "" for garbage
+	Bucket, Key string    // of the object or the upload; "" for garbage and trash
 	Version     VersionID // of the object, if its bucket has or had versioning
 	Accepted    bool      // see AcceptLoss
+	InTrash     bool      // then it has no Bucket, but a rewind may give it one
 }
 
-// IsReferenced reports whether the blob belongs to an object or an open upload, and so is not garbage. It is
+// IsReferenced reports whether the blob belongs to an object or an open upload, and so is neither garbage nor trash. It is
 // false for all rows of a Bare query.
 func (r BlobRow) IsReferenced() bool { return r.Bucket != "" }

@@ -262,8 +262,8 @@ func (r *reader) blobs(id ContentID) []Blob {
 	return blobs
 }
 
-// referrerOf reports whether a content still belongs to the version or the open upload that it was stored for, and so is not
-// garbage. It also returns the id of that version, which is "" for an open upload and in a bucket without versioning.
+// referrerOf reports whether a content still belongs to the version or the open upload that it was stored for, and so is neither
+// trash nor garbage. It also returns the id of that version, which is "" for an open upload and in a bucket without versioning.
 func (r *reader) referrerOf(id ContentID, owner contentOwner) (_ VersionID, named bool) {
 	b, found := r.bucket(owner.Bucket)
 	if !found {

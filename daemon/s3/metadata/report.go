@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"weedd/cluster"
 	"weedd/daemon/s3/access/rights"
 )
 
@@ -68,6 +69,23 @@ func reportImport(c *Command) Report {
 		return Report{isRoutine: true}
 	}
 	return Report{}
+}
+
+// reportChangeTrash makes an event of only the first page of an EmptyTrash.
+func reportChangeTrash(c *Command) (r Report) {
+	change := c.ChangeTrash
+	switch {
+	case change.KeepFor != nil && *change.KeepFor == 0:
+		r = event("S3 keeps no trash")
+	case change.KeepFor != nil:
+		r = event("S3 keeps deleted objects in the trash for %s", cluster.Period(int64(*change.KeepFor/time.Second)))
+	case change.Empty != nil && change.Empty.FromKey == "":
+		r = event("The trash of bucket %q was emptied, in whole or in part", c.Bucket.Name)
+	}
+	if change.Empty != nil {
+		r.Operation, r.Object = "EmptyTrash", change.Empty.Prefix
+	}
+	return r
 }
 
 func reportUseKey(c *Command) Report {
@@ -248,6 +266,11 @@ func describeSettings(c *UpdateBucket) string {
 		parts = append(parts, `the mark "like MinIO"`)
 	} else if c.LikeMinIO != nil {
 		parts = append(parts, `no mark "like MinIO"`)
+	}
+	if orZero(c.NoTrash) {
+		parts = append(parts, "no trash")
+	} else if c.NoTrash != nil {
+		parts = append(parts, "a trash")
 	}
 	if c.Expect != nil {
 		parts = append(parts, "the setting to expect "+c.Expect.String())

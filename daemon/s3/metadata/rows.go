@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"strconv"
@@ -28,7 +29,7 @@ const (
 	garbageTable   = 'g' // time, content id or upload id: garbageRow
 	grantTable     = 'h' // bucket id, name of a key: Right
 	keyNameTable   = 'k' // name of a key: its first access key
-	runTable       = 'l' // upload id: []run; only while the parts are an object
+	runTable       = 'l' // upload id: []run; only while the parts are an object, or in the trash
 	markTable      = 'm' // Mark: true
 	nullTable      = 'n' // bucket id, object key: the rank that its null version has or had as an old one
 	objectTable    = 'o' // bucket id, object key: objectHead, then objectTail; no delete markers
@@ -60,6 +61,11 @@ const (
 	reserveTable      = 'R' // target id, name of a bucket: the bytes of its changes that are InReserve
 
 	importRecordTable = 'M' // bucket id: Import.Record
+
+	trashTable       = 'T' // name of a bucket, 0, escaped object key, 0, 0, TrashRef: trashedRow
+	trashOrderTable  = 'O' // name of a bucket, 0, TrashRef: the object key
+	inTrashTable     = 'H' // content id or upload id that the trash owns: true
+	bucketTrashTable = 'B' // name of a bucket: BucketTrash
 )
 
 // state is the one row that describes the whole store. Each entry writes it.
@@ -96,6 +102,8 @@ type state struct {
 	UsesSince time.Time // from when the uses of access keys are stored; zero until Command.NoteUses
 
 	NamedPolicies, Groups int64
+
+	Trash Trash
 }
 
 // lease keeps a watch for WatchLease.
@@ -143,6 +151,8 @@ type bucketRow struct {
 
 	Expect Expectation
 	Wait   UploadWait
+
+	NoTrash bool
 }
 
 // objectHead is what a listing decodes of an object.
@@ -165,6 +175,8 @@ type objectHead struct {
 	SourceID string // see Object
 
 	Customer customerkey.Stamp // of its content; for an object in parts only its check
+
+	Origin uint64 // the TrashRef.Serial of the row from which its bytes first came back; else 0
 }
 
 // objectTail is the rest of an object's row. Exactly one of Content and Upload is set, except
@@ -298,8 +310,10 @@ func nullKey(bucket BucketID, key string) []byte { return append(idKey(nullTable
 // has several rows for a key. There, two zeros end the object key. A zero within the key is escaped,
 // so that a key still sorts before each longer one.
 func escapedKey(table byte, bucket BucketID, prefix string) []byte {
-	return append(idKey(table, bucket), strings.ReplaceAll(prefix, "\x00", "\x00\x01")...)
+	return append(idKey(table, bucket), escapeKey(prefix)...)
 }
+
+func escapeKey(key string) string { return strings.ReplaceAll(key, "\x00", "\x00\x01") }
 
 func unescapeKey(escaped []byte) string {
 	return strings.ReplaceAll(string(escaped), "\x00\x01", "\x00")
@@ -344,15 +358,22 @@ func blobKey(id volume.ID, key volume.Key) []byte {
 }
 
 // garbageKey returns the key of the row for a content, or for the parts of an upload, that became
-// garbage at a time. The two kinds of id come from one counter, so they never collide. The sign of the
-// seconds is flipped, so that the zero time sorts first.
+// garbage at a time. The two kinds of id come from one counter, so they never collide.
 func garbageKey[ID ContentID | uploadID](since time.Time, id ID) []byte {
-	row := binary.BigEndian.AppendUint32(idKey(garbageTable, uint64(since.Unix())^1<<63), uint32(since.Nanosecond()))
-	return binary.BigEndian.AppendUint64(row, uint64(id))
+	return binary.BigEndian.AppendUint64(appendTime(textKey(garbageTable, ""), since), uint64(id))
 }
 
-func timeOfGarbage(row []byte) time.Time {
-	return time.Unix(int64(binary.BigEndian.Uint64(row[1:])^1<<63), int64(binary.BigEndian.Uint32(row[9:]))).UTC()
+func timeOfGarbage(row []byte) time.Time { return parseTime(row[1:]) }
+
+const timeLength = 8 + 4
+
+// appendTime adds a time to the key of a row. The sign of the seconds is flipped, so that the zero time sorts first.
+func appendTime(row []byte, t time.Time) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(row, uint64(t.Unix())^1<<63), uint32(t.Nanosecond()))
+}
+
+func parseTime(b []byte) time.Time {
+	return time.Unix(int64(binary.BigEndian.Uint64(b)^1<<63), int64(binary.BigEndian.Uint32(b[8:]))).UTC()
 }
 
 func changeKey(target TargetID, s Sequencer) []byte { return append(idKey(changeTable, target), s...) }
@@ -368,7 +389,7 @@ func requestKey(after uint64, id RequestID) []byte {
 // validKeyLength reports whether a row's key is long enough for the functions that parse it.
 func validKeyLength(key []byte) bool {
 	switch key[0] {
-	case contentTable, runTable, settingsTable, corsTable, policyTable, policyTextTable, notificationTable, importRecordTable:
+	case contentTable, runTable, settingsTable, corsTable, policyTable, policyTextTable, notificationTable, importRecordTable, inTrashTable:
 		return len(key) == 1+8 // table, id
 	case blobTable:
 		return len(key) == 1+4+8 // table, volume, file key
@@ -380,6 +401,10 @@ func validKeyLength(key []byte) bool {
 		return len(key) > 1+8+2+8 // table, bucket id, the end of an object key, upload id
 	case versionTable:
 		return len(key) > 1+8+2+16 // table, bucket id, the end of an object key, rank
+	case trashTable:
+		return len(key) > bytes.IndexByte(key, 0)+1+2+trashRefLength // the end of the bucket's name, the end of an object key
+	case trashOrderTable:
+		return len(key) == bytes.IndexByte(key, 0)+1+trashRefLength
 	}
 	return true
 }

@@ -53,6 +53,8 @@ type Bucket struct {
 
 	Expect Expectation
 	Wait   UploadWait
+
+	NoTrash bool // what is removed from it becomes garbage at once
 }
 
 // UpdateBucket replaces the settings that are not nil.
@@ -79,6 +81,8 @@ type UpdateBucket struct {
 	LikeMinIO, NamedOriginsOnly *bool // for admins
 
 	Expect *Expectation // for admins; the zero value deletes it
+
+	NoTrash *bool // for admins
 }
 
 // PublicAccessChange sets a bucket's public access block, or with nil deletes it.
@@ -192,6 +196,8 @@ var bucketSettings = []setting{
 	{name: "Expect", since: 7,
 		check: func(u *update) error { return u.Expect.Check() },
 		store: func(u *update) { u.w.expect(u.b, *u.Expect) }},
+	{name: "NoTrash", since: TrashVersion,
+		store: func(u *update) { u.w.setNoTrash(u.b, *u.NoTrash) }},
 
 	// These three depend on each other, so an accessChange checks and stores them together.
 	{name: "Ownership", put: policy.PutBucketOwnershipControls},
@@ -206,5 +212,5 @@ func (b *bucket) brief() *Bucket {
 	return &Bucket{Name: b.name, ID: b.ID, Owner: b.Owner, Created: b.Created, Region: b.Region, ACL: b.ACL, Usage: b.Usage,
 		Versioning: b.Versioning, Lock: b.Lock, Quota: b.Quota, Encryption: b.Encryption, Replica: b.Replica, Import: b.Import,
 		PublicAccess: b.Access.Block, PublicPolicy: b.Access.PublicPolicy, Ownership: b.Access.Ownership,
-		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly, Expect: b.Expect, Wait: b.Wait}
+		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly, Expect: b.Expect, Wait: b.Wait, NoTrash: b.NoTrash}
 }

@@ -61,7 +61,7 @@ func (s *stack) makeRoom(a *access, added Usage) error {
 	return s.remove(old, bypassGovernance)
 }
 
-// remove takes a version away for good, and makes garbage of its bytes. It does nothing for nil. No other function
+// remove takes a version out of its bucket, into the trash or the garbage. It does nothing for nil. No other function
 // removes versions, and this one refuses a locked version whoever asks (rule N12). A refusal changes nothing.
 func (s *stack) remove(o *object, bypassGovernance bool) error {
 	if o == nil {
@@ -70,16 +70,13 @@ func (s *stack) remove(o *object, bypassGovernance bool) error {
 	if err := o.Meta.Lock.checkRemoval(s.w.state.Now, bypassGovernance); err != nil {
 		return err
 	}
-	switch {
-	case o.Marker:
-	case !o.isMultipart():
-		s.w.discardContent(o.Content, o.Size)
-	default:
-		s.w.discardParts(o.Upload, o.PartCount, o.Size)
-		s.w.batch.Delete(idKey(runTable, o.Upload))
-		if o.HasID {
-			s.w.batch.Delete(idKey(completedTable, o.Upload))
-		}
+	if s.w.keepsTrash(s.bucket) {
+		s.w.moveToTrash(s.bucket, s.key, o)
+	} else {
+		s.w.discardVersion(o, s.w.state.Now)
+	}
+	if o.HasID && o.isMultipart() {
+		s.w.batch.Delete(idKey(completedTable, o.Upload))
 	}
 	s.removed = o
 	s.change.subtract(o.usage(asOld)) // save corrects this for the latest version
@@ -170,6 +167,7 @@ func (s *stack) save() Usage {
 	if s.latest == s.stored {
 		return s.change
 	}
+	s.w.countChange(s.bucket, s.stored.present(), s.latest.present())
 	if s.stored != nil {
 		s.change.subtract(s.stored.usage(asLatest))
 		s.change.add(s.stored.usage(asOld))

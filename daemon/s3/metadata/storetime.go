@@ -11,7 +11,7 @@ import (
 // would end too early once it has caught up.
 func checkTime(b *bucket, c *Command) error {
 	writesMeta := c.UpdateObject != nil && c.UpdateObject.Meta != nil
-	writes := c.PutObject != nil || c.CompleteUpload != nil || c.CreateUpload != nil || writesMeta
+	writes := c.PutObject != nil || c.CompleteUpload != nil || c.CreateUpload != nil || c.ReturnVersions != nil || writesMeta
 	replaces := c.DeleteObjects != nil && b.Versioning != Unversioned || c.Expire != nil || c.Replicate != nil // a version may become an old one
 	beginsRetention := writes && b.Lock != nil && b.Lock.Mode != ""
 	beginsLifecycle := (writes || replaces) && b.HasLifecycle
@@ -23,14 +23,15 @@ func checkTime(b *bucket, c *Command) error {
 }
 
 // checkUndoable refuses a write that a return to the time to could not undo: one that may overwrite a version,
-// or whose version would not be dated later. The zero time asks for nothing.
-func checkUndoable(b *bucket, to, now time.Time) error {
+// or whose version would not be dated later. An admin can undo an overwrite from the trash. The zero time asks for nothing.
+func checkUndoable(w *writer, b *bucket, to time.Time) error {
+	hasTrash := w.who.Admin && w.keepsTrash(b)
 	switch {
 	case to.IsZero():
 		return nil
-	case b.Versioning != VersioningEnabled:
+	case b.Versioning != VersioningEnabled && !hasTrash:
 		return s3error.New(s3error.InvalidBucketState, "The versioning of bucket %q is no longer enabled, so this change could not be undone.", b.name)
-	case !now.After(to):
+	case !w.state.Now.After(to):
 		return s3error.New(s3error.ServiceUnavailable, "The store's time stands still, so this change could not be undone. An admin finds the cause with weedd status.")
 	}
 	return nil

@@ -49,7 +49,7 @@ func swapBlobs(w *writer, b *bucket, c *SwapBlobs) error {
 		return s3error.New(s3error.BadDigest, "The new bytes do not have the size, the MD5 and the checksum of the old ones.")
 	}
 	owner := ownerOf(w.reader, c.Old)
-	w.discardContent(c.Old, part.Size)
+	w.discardContent(c.Old, part.Size, w.state.Now)
 	if owner.isPart() {
 		part.Content, part.Sealed = w.addContent(owner, c.New.Blobs), sealedSizeOf(c.New.Blobs) > 0
 		put(w, partKey(owner.Upload, part.Number), part)

@@ -46,7 +46,7 @@ func (s *state) summary() *Summary {
 		Garbage: s.Garbage.Contents, GarbageBytes: s.Garbage.Bytes, OldestGarbage: s.Garbage.Oldest,
 		Floor: s.Floor, Spared: s.Spared, Losses: s.Losses, Holds: len(s.Holds),
 		Lifecycles: s.Lifecycle.Buckets, LifecycleChanged: s.Lifecycle.Changed, ActiveKey: s.ActiveKey, KeysInUse: s.KeysInUse,
-		Targets: s.Targets, TargetSecrets: s.TargetSecrets,
+		Targets: s.Targets, TargetSecrets: s.TargetSecrets, Trash: s.Trash,
 	}
 }
 
@@ -85,6 +85,8 @@ func listBlobRows(r *reader, q *BlobRows) Answer {
 			owner := ownerOf(r, row.Content)
 			if version, named := r.referrerOf(row.Content, owner); named {
 				listed.Bucket, listed.Key, listed.Version = owner.Bucket, owner.Key, version
+			} else {
+				listed.InTrash = r.isInTrash(row.Content, owner)
 			}
 		}
 		a.BlobRows = append(a.BlobRows, listed)

@@ -13,6 +13,8 @@ type Reader interface {
 type Cursor interface {
 	// Seek moves to the first row at or after key, and reports whether there is one.
 	Seek(key []byte) bool
+	// SeekBefore moves to the last row before key, and reports whether there is one.
+	SeekBefore(key []byte) bool
 	Next() bool
 	Key() []byte
 	Value() []byte

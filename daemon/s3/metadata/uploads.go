@@ -69,7 +69,7 @@ func putPart(w *writer, a *access, c *PutPart) error {
 		return err
 	}
 	if replaces {
-		w.discardContent(old.Content, old.Size)
+		w.discardContent(old.Content, old.Size, w.state.Now)
 	} else {
 		u.Parts++
 	}
@@ -93,7 +93,7 @@ func abortUpload(w *writer, b *bucket, ref UploadRef) error {
 }
 
 func discardUpload(w *writer, b *bucket, u *upload) {
-	w.discardParts(u.id(), u.Parts, u.Bytes)
+	w.discardParts(u.id(), u.Parts, u.Bytes, w.state.Now)
 	closeUpload(w, b, u)
 }
 

@@ -22,13 +22,14 @@ func Verify(table Reader) error {
 	v.namedPolicies()
 	v.groups()
 	v.buckets()
+	v.trash()
 	v.garbage()
 	v.expect(slices.Equal(v.keysInUse, v.stored.KeysInUse), "the encryption keys in use are %v, but the store counts %v", v.keysInUse, v.stored.KeysInUse)
 	v.tables()
 	return v.err
 }
 
-// verifier follows the references from keys, buckets and garbage. Then it compares the rows that
+// verifier follows the references from keys, buckets, trash and garbage. Then it compares the rows that
 // it has reached with the rows that there are.
 type verifier struct {
 	*reader
@@ -200,6 +201,9 @@ func (v *verifier) objects(b *bucket) (usage Usage) {
 		}
 		v.place(b, key, o, newer)
 		v.version(b, key, o)
+		if o.HasID && o.isMultipart() {
+			v.expect(need[rank](v.reader, v.reach(idKey(completedTable, o.Upload))) == o.Rank, "an upload of %q in bucket %q names another version", key, b.name)
+		}
 		usage.add(o.usage(newer == nil))
 		newer = o
 	}
@@ -241,7 +245,6 @@ func (v *verifier) version(b *bucket, key string, o *object) {
 		v.expect(sealedSizeOfParts(parts) == o.SealedBytes, "the row of %q in bucket %q miscounts its sealed parts", key, b.name)
 		runs := need[[]run](v.reader, v.reach(idKey(runTable, o.Upload)))
 		v.expect(slices.Equal(runs, runsOf(parts)), "the runs of %q in bucket %q disagree with its parts", key, b.name)
-		v.expect(!o.HasID || need[rank](v.reader, v.reach(idKey(completedTable, o.Upload))) == o.Rank, "an upload of %q in bucket %q names another version", key, b.name)
 	}
 }
 
@@ -287,6 +290,34 @@ func (v *verifier) contentSize(id ContentID) int64 {
 		v.keysInUse.countBlob(b, 1)
 	}
 	return sizeOf(blobs)
+}
+
+// trash checks the trash of each bucket against its description, and the count of the store against their sum.
+func (v *verifier) trash() {
+	var total TrashUsage
+	for row, value := range v.under(bucketTrashTable) {
+		of := decode[BucketTrash](v.reader, v.reach(row), value)
+		var found TrashUsage
+		for t := range oldestTrash(v.reader, &of) {
+			v.trashed(t)
+			found.Add(t.usage())
+		}
+		v.expect(of.Bucket == string(row[1:]) && found == of.Usage, "the trash of bucket %q has %+v, but counts %+v", row[1:], found, of.Usage)
+		v.expect(found.Rows > 0 || v.has(textKey(bucketTable, of.Bucket)), "the empty trash of the deleted bucket %q is still described", of.Bucket)
+		total.Add(found)
+	}
+	v.expect(total == v.stored.Trash.Usage, "the trash is %+v, but the store counts %+v", total, v.stored.Trash.Usage)
+}
+
+// trashed checks the content or the parts of a row of the trash, and notes all their rows as reached.
+func (v *verifier) trashed(t *trashed) {
+	v.expectIssued(t.ref.Serial)
+	v.reach(trashKey(t.bucket, t.key, t.ref))
+	v.reach(trashOrderKey(t.bucket, t.ref))
+	if t.hasBytes() {
+		v.reach(inTrashKey(t.Tail.Content, t.Tail.Upload))
+		v.version(&bucket{name: t.bucket}, t.key, t.object())
+	}
 }
 
 // garbage checks that no content in the table of garbage is still in use, and that the totals are right.

@@ -21,9 +21,11 @@ type writer struct {
 	rewinds       bool // it is a step of a rewind
 	caller        *Caller
 	policyVersion uint8 // the protocol version as which its policies are read
+	remover       Remover
 
 	woken         []string // for the next Outcome
 	notifications map[BucketID][]NotificationRule
+	trashes       map[string]*BucketTrash // see trashOf
 }
 
 func put[T any](w *writer, key []byte, row T) {
@@ -84,16 +86,28 @@ func (w *writer) addContent(owner contentOwner, blobs []Blob) ContentID {
 }
 
 // discardContent makes garbage of a content. Its rows stay until the collector has deleted its blobs.
-func (w *writer) discardContent(id ContentID, size int64) {
-	put(w, garbageKey(w.state.Now, id), garbageRow{})
-	w.state.Garbage.add(w.state.Now, 1, size)
+func (w *writer) discardContent(id ContentID, size int64, since time.Time) {
+	put(w, garbageKey(since, id), garbageRow{})
+	w.state.Garbage.add(since, 1, size)
 }
 
 // discardParts makes garbage of all parts of an upload, with one row however many they are.
-func (w *writer) discardParts(id uploadID, count int, size int64) {
+func (w *writer) discardParts(id uploadID, count int, size int64, since time.Time) {
 	if count > 0 {
-		put(w, garbageKey(w.state.Now, id), garbageRow{Parts: count})
-		w.state.Garbage.add(w.state.Now, count, size)
+		put(w, garbageKey(since, id), garbageRow{Parts: count})
+		w.state.Garbage.add(since, count, size)
+	}
+}
+
+// discardVersion makes garbage of the bytes of a version that was removed at a time.
+func (w *writer) discardVersion(o *object, removed time.Time) {
+	switch {
+	case o.Marker:
+	case !o.isMultipart():
+		w.discardContent(o.Content, o.Size, removed)
+	default:
+		w.discardParts(o.Upload, o.PartCount, o.Size, removed)
+		w.batch.Delete(idKey(runTable, o.Upload))
 	}
 }
 

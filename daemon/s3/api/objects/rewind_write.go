@@ -7,7 +7,6 @@ import (
 	"reflect"
 
 	"weedd/daemon/s3/access/policy"
-	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/blobs"
 	"weedd/daemon/s3/data/checksum"
@@ -23,11 +22,8 @@ func (w *rewinder) readVersion(listed *metadata.Object, only *metadata.Span) (me
 // metaOf returns the Meta with which a version comes back. Its lock stays behind, since it could keep the copy
 // for years. So does an ACL that the bucket no longer accepts.
 func (w *rewinder) metaOf(version *metadata.Object) metadata.Meta {
-	meta, block := version.Meta, w.bucket.PublicAccess
-	meta.Lock = metadata.Lock{}
-	if w.bucket.Ownership == rights.BucketOwnerEnforced || block != nil && block.BlockPublicACLs {
-		meta.ACL = rights.Private
-	}
+	meta := version.Meta
+	meta.Lock, meta.ACL = metadata.Lock{}, w.bucket.ReturningACL(meta.ACL)
 	return meta
 }
 

@@ -103,6 +103,10 @@ func (c *cursor) Seek(key []byte) bool {
 	return c.move(func() bool { return c.iter.SeekGE(key) })
 }
 
+func (c *cursor) SeekBefore(key []byte) bool {
+	return c.move(func() bool { return c.iter.SeekLT(key) })
+}
+
 func (c *cursor) Next() bool { return c.move(c.iter.Next) }
 
 // move moves Pebble's iterator with step, copies the row under it, and reports whether there is one.

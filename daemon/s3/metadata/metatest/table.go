@@ -76,7 +76,7 @@ func (c *cursor) moveTo(i int) bool {
 	clear(c.key)
 	clear(c.value)
 	c.at = i
-	if i >= len(c.rows) {
+	if i < 0 || i >= len(c.rows) {
 		return false
 	}
 	c.key, c.value = append(c.key[:0], c.rows[i].key...), append(c.value[:0], c.rows[i].value...)
@@ -86,6 +86,11 @@ func (c *cursor) moveTo(i int) bool {
 func (c *cursor) Seek(key []byte) bool {
 	i, _ := search(c.rows, key)
 	return c.moveTo(i)
+}
+
+func (c *cursor) SeekBefore(key []byte) bool {
+	i, _ := search(c.rows, key)
+	return c.moveTo(i - 1)
 }
 
 func (c *cursor) Next() bool    { return c.moveTo(c.at + 1) }

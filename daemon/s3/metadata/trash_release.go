@@ -1,0 +1,209 @@
+package metadata
+
+import (
+	"bytes"
+	"iter"
+	"time"
+
+	"weedd/daemon/s3/api/s3error"
+)
+
+// MaxReleases is the most rows that one command takes from the trash. It bounds the time for which that delays other writes.
+const MaxReleases = 500
+
+// ReleaseTrash makes garbage of some of a bucket's trash. Result.Released says how much, and
+// Result.More that the command must be sent again, for the rest.
+type ReleaseTrash struct {
+	Of TrashKind
+	// It ends once it has released both so many bytes, and so many bytes of rows. ExpiredTrash ignores them.
+	Bytes, RowBytes int64
+}
+
+// TrashKind selects the rows of a ReleaseTrash, and their order.
+type TrashKind uint8
+
+// The kinds.
+const (
+	ExpiredTrash  TrashKind = iota // that is older than Trash.For, and that no brake keeps
+	UnbrakedTrash                  // of any age; the oldest first
+	AnyTrash                       // the newest first, so that an intruder's junk goes before what he has destroyed
+)
+
+// EmptyTrash makes garbage of a bucket's trash, or of a part of it, whatever its brake says. Result.More
+// says that the command must be sent again, with Result.NextKey as FromKey.
+type EmptyTrash struct {
+	TrashScope
+	FromKey string
+}
+
+// TrashScope selects keys of a bucket.
+type TrashScope struct {
+	Prefix string
+	Exact  bool // Prefix is the key of one object
+}
+
+// rows returns the span of the scope's rows in the trash of a bucket, from an object key on.
+func (s TrashScope) rows(bucket, fromKey string) (lower, upper []byte) {
+	lower = trashPrefix(bucket, max(s.Prefix, fromKey))
+	if s.Exact {
+		return lower, prefixEnd(trashOfKey(bucket, s.Prefix))
+	}
+	return lower, prefixEnd(trashPrefix(bucket, s.Prefix))
+}
+
+// releaseTrash decides again which rows are due, and which the brake keeps. So the command of a leader that has
+// an old view of the trash takes nothing too early (rule N29).
+func releaseTrash(w *writer, c *Command) (result Result, _ error) {
+	want, now := c.ChangeTrash.Release, w.state.Now
+	switch {
+	case want.Of != ExpiredTrash:
+	case w.state.isRecovered(): // the recovery may have lost a brake, or a longer Trash.For
+		return Result{}, s3error.New(s3error.InvalidBucketState, "The trash does not expire after a recovery, until weedd s3 check --sweep.")
+	case c.TimeInDoubt:
+		return Result{}, s3error.New(s3error.ServiceUnavailable, "The trash does not expire while the masters' clocks disagree.")
+	}
+	of := w.trashOf(c.Bucket.Name)
+	isWanted := func(removed time.Time) bool {
+		isEnough := result.Released.Bytes >= want.Bytes && result.Released.RowBytes >= want.RowBytes
+		switch want.Of {
+		case ExpiredTrash:
+			return now.Sub(removed) >= w.state.Trash.For && !of.Brake.Keeps(removed, now)
+		case UnbrakedTrash:
+			return !isEnough && !of.Brake.Keeps(removed, now)
+		}
+		return !isEnough
+	}
+	rows, edge := oldestTrash(w.reader, of), &of.Oldest
+	if want.Of == AnyTrash {
+		rows, edge = newestTrash(w.reader, of), &of.Newest
+	}
+	for t := range rows {
+		*edge = t.ref.Removed // the next scan begins here, after the tombstones
+		if !isWanted(t.ref.Removed) {
+			break
+		}
+		if result.More = result.Released.Rows == MaxReleases; result.More {
+			break
+		}
+		result.Released.Add(w.release(t))
+	}
+	return result, nil
+}
+
+// oldestTrash yields the rows of a bucket's trash, the oldest first.
+func oldestTrash(r *reader, of *BucketTrash) iter.Seq[*trashed] {
+	return func(yield func(*trashed) bool) {
+		for row, value := range r.between(of.span()) {
+			if t := r.orderedTrash(of.Bucket, row, value); r.err != nil || !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// newestTrash yields the rows of a bucket's trash, the newest first.
+func newestTrash(r *reader, of *BucketTrash) iter.Seq[*trashed] {
+	return func(yield func(*trashed) bool) {
+		lower, upper := of.span()
+		r.cursor(lower, upper, func(c Cursor) {
+			for ok := c.SeekBefore(upper); ok && r.valid(c); ok = c.SeekBefore(bytes.Clone(c.Key())) {
+				if t := r.orderedTrash(of.Bucket, c.Key(), c.Value()); r.err != nil || !yield(t) {
+					return
+				}
+			}
+		})
+	}
+}
+
+// span returns the bounds of the trash's rows in trashOrderTable.
+func (t *BucketTrash) span() (lower, upper []byte) {
+	return trashOrderKey(t.Bucket, TrashRef{Removed: t.Oldest}), trashOrderKey(t.Bucket, TrashRef{Removed: t.Newest.Add(time.Nanosecond)})
+}
+
+// orderedTrash returns the row that one of trashOrderTable stands for.
+func (r *reader) orderedTrash(bucket string, row, value []byte) *trashed {
+	key, ref := decode[string](r, row, value), trashRefOf(row)
+	return &trashed{need[trashedRow](r, trashKey(bucket, key, ref)), bucket, key, ref}
+}
+
+// emptyTrash releases a page of the rows in a scope. That answers the brake's warning, and for a whole bucket lifts the brake.
+func emptyTrash(w *writer, bucket string, c *EmptyTrash) (result Result) {
+	of := w.trashOf(bucket)
+	for row, value := range w.between(c.rows(bucket, c.FromKey)) {
+		t := w.decodeTrashed(bucket, row, value)
+		if result.Released.Rows == MaxReleases {
+			result.More, result.NextKey = true, t.key
+			return result
+		}
+		result.Released.Add(w.release(t))
+	}
+	isWhole := c.TrashScope == TrashScope{}
+	if isWhole {
+		of.Brake = Brake{}
+	}
+	if isWhole || of.Brake.Warns(w.state.Now) {
+		of.answerBrake(w.state.Now)
+	}
+	return result
+}
+
+// release deletes a row of the trash, and returns what it has counted. Its bytes become garbage as of their removal:
+// downloads have had their time, and a backup that began before then holds them.
+func (w *writer) release(t *trashed) TrashUsage {
+	w.batch.Delete(trashKey(t.bucket, t.key, t.ref))
+	w.batch.Delete(trashOrderKey(t.bucket, t.ref))
+	if t.hasBytes() {
+		w.batch.Delete(inTrashKey(t.Tail.Content, t.Tail.Upload))
+		w.discardVersion(t.object(), t.ref.Removed)
+	}
+	w.uncountTrashed(t)
+	of := w.trashOf(t.bucket)
+	of.missesUpTo(t.ref.Removed)
+	if of.Usage.Rows == 0 {
+		of.Oldest, of.Newest = time.Time{}, time.Time{}
+	}
+	return t.usage()
+}
+
+// TrashPage asks for a page of the rows in the trash under the name Query.Bucket, by key, the oldest first.
+type TrashPage struct {
+	TrashScope
+	AfterKey string // with After, the last row of the page before
+	After    TrashRef
+}
+
+// TrashedVersion is a row of the trash.
+type TrashedVersion struct {
+	Key      string
+	Ref      TrashRef
+	Modified time.Time
+	Usage    TrashUsage // it has no object if the row is a delete marker, or has come back
+}
+
+func listTrash(r *reader, bucket string, q *TrashPage) (a Answer) {
+	lower, upper := q.rows(bucket, "")
+	if q.AfterKey != "" && q.AfterKey >= q.Prefix {
+		lower = successor(trashKey(bucket, q.AfterKey, q.After))
+	}
+	for row, value := range r.between(lower, upper) {
+		if a.More = len(a.Trashed) == MaxPage; a.More {
+			break
+		}
+		t := r.decodeTrashed(bucket, row, value)
+		a.Trashed = append(a.Trashed, TrashedVersion{Key: t.key, Ref: t.ref, Modified: t.Head.Modified, Usage: t.usage()})
+	}
+	return a
+}
+
+// listTrashes returns a page of the descriptions of the buckets' trashes, with a summary of the same snapshot.
+func listTrashes(r *reader, p Page) Answer {
+	a := summarize(r)
+	lower := textKey(bucketTrashTable, max(p.Prefix, p.After+"\x00"))
+	for row, value := range r.between(lower, prefixEnd(textKey(bucketTrashTable, p.Prefix))) {
+		if a.More = len(a.Trashes) == limitOrMax(p.Limit); a.More {
+			break
+		}
+		a.Trashes = append(a.Trashes, decode[BucketTrash](r, row, value))
+	}
+	return a
+}
