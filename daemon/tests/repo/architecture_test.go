@@ -45,7 +45,7 @@ var layers = []layer{
 	{name: "parts of protocols", skips: []string{"decisions", "parts of the engine", "engine", "parts of the volume role", "roles"}, packages: []string{
 		"volume/web/access", "volume/web", "volume/web/upload", "volume/chunked", "volume/picture",
 		"volume/base/peercall", "volume/volumepb", "cluster/masterpb", "volume/bulk/bulkhttp", "daemon/s3/api/s3request", "daemon/s3/access/queryapi",
-		"daemon/s3/targets/feed", "daemon/s3/access/signature", "daemon/s3/targets/s3client", "daemon/s3/access/issuer", "daemon/s3/console", "daemon/network/admintoken", "daemon/internal/failover",
+		"daemon/s3/upkeep/brake", "daemon/s3/targets/feed", "daemon/s3/access/signature", "daemon/s3/targets/s3client", "daemon/s3/access/issuer", "daemon/s3/console", "daemon/network/admintoken", "daemon/internal/failover",
 	}},
 	{name: "listings", closed: true, skips: []string{"engine", "parts of the volume role", "roles"}, packages: []string{"volume/lister", "volume/blobpeer"}},
 	{name: "parts of S3", closed: true, packages: []string{"daemon/s3/data/blobs", "daemon/s3/upkeep/collector", "daemon/s3/access/audit", "daemon/s3/upkeep/declaration", "daemon/s3/data/keyring"}},

@@ -1,0 +1,88 @@
+// Package brake tells an accident from the ordinary deletions in a bucket. The metadata only counts what a bucket
+// loses, so these thresholds can change without a new format.
+package brake
+
+import (
+	"time"
+
+	"weedd/daemon/s3/metadata"
+)
+
+const (
+	day = 24 * time.Hour
+
+	// KeepFor is how long the trash of an accident stays.
+	KeepFor = 30 * day
+	// leastObjects is the smallest loss that counts as an accident.
+	leastObjects = 100
+)
+
+// Decide returns the command that sets or renews the brake of a bucket's trash, or nil if none is due.
+func Decide(t metadata.BucketTrash, now time.Time) *metadata.SetBrake {
+	yesterday := now.Truncate(day).Add(-day)
+	losses := lossesSince(t, yesterday)
+	if !losses.isAccident() {
+		return nil
+	}
+	set := &metadata.SetBrake{From: yesterday, Until: now.Add(KeepFor), Accident: losses.accident()}
+	if set.Accident.Began.Before(set.From) {
+		set.From = set.Accident.Began
+	}
+	known := t.Brake.Accident
+	switch {
+	case !t.Brake.Warns(now):
+	case set.Accident.Lost.Objects > known.Lost.Objects: // it has gone on
+		if known.Began.Before(set.Accident.Began) {
+			set.Accident.Began = known.Began
+		}
+	case t.Brake.Until.Before(set.Until.Add(-day)): // it may be a second one, whose trash must stay as long
+		set.Accident = known
+	default:
+		return nil
+	}
+	return set
+}
+
+// losses adds up days of losses.
+type losses struct {
+	before      metadata.Usage
+	lost, added metadata.Amount
+	days        []metadata.DayOfLosses // the earlier first
+}
+
+func lossesSince(t metadata.BucketTrash, since time.Time) (l losses) {
+	for _, d := range []metadata.DayOfLosses{t.Yesterday, t.Today} {
+		if d.Day.Before(since) {
+			continue
+		}
+		if len(l.days) == 0 {
+			l.before = d.Before
+		}
+		l.days = append(l.days, d)
+		l.lost, l.added = sum(l.lost, d.Lost), sum(l.added, d.Added)
+	}
+	return l
+}
+
+func sum(a, b metadata.Amount) metadata.Amount {
+	return metadata.Amount{Objects: a.Objects + b.Objects, Bytes: a.Bytes + b.Bytes}
+}
+
+// isAccident reports whether the bucket has lost two thirds more than it has gained. A rename, or a prune after a new
+// full backup, gains what it loses. A bucket's bytes include its old versions, so one with those is also judged by its objects.
+func (l losses) isAccident() bool {
+	isMost := func(part, whole int64) bool { return 3*part >= 2*whole }
+	lostMostBytes := isMost(l.lost.Bytes-l.added.Bytes, l.before.Bytes) && l.lost.Bytes > 0
+	lostMostObjects := isMost(l.lost.Objects-l.added.Objects, l.before.Objects) && l.lost.Bytes >= 2*l.added.Bytes
+	return l.lost.Objects >= leastObjects && (lostMostBytes || l.before.OldVersions > 0 && lostMostObjects)
+}
+
+// accident describes the losses by the first burst that is more than an ordinary prune beside the largest.
+func (l losses) accident() metadata.Accident {
+	const ordinaryShare = 10
+	burst := l.days[len(l.days)-1].Largest
+	if first := l.days[0].Largest; first.Lost.Objects > 0 && first.Lost.Bytes >= burst.Lost.Bytes/ordinaryShare {
+		burst = first
+	}
+	return metadata.Accident{Began: burst.Began, By: burst.By, Lost: l.lost, Of: metadata.Amount{Objects: l.before.Objects, Bytes: l.before.Bytes}}
+}
