@@ -42,6 +42,8 @@ type S3Contents struct {
 	NeededKeys []string `json:"needed_keys,omitempty"`
 	// Expiring are the access keys that are in use, and expire within a week.
 	Expiring S3Expiring `json:"expiring,omitzero"`
+	// Trash is zero if an older build leads.
+	Trash S3Trash `json:"trash,omitzero"`
 	// Usage may be 20 s older than the rest.
 	Usage S3Usage `json:"usage,omitzero"`
 	S3Sweep
@@ -232,6 +234,9 @@ type NamesMember struct {
 	KeyFileTrouble string `json:"key_file_trouble,omitempty"`
 	// FailingIssuer is the URL of an issuer whose keys its master has lately failed to fetch.
 	FailingIssuer string `json:"failing_issuer,omitempty"`
+	// SetsTrash says that its master's configuration asks for a trash of TrashSeconds, or with 0 for none.
+	SetsTrash    bool  `json:"sets_trash,omitempty"`
+	TrashSeconds int64 `json:"trash_seconds,omitempty"`
 	// Keys is nil if its master has none. The pointer keeps a NamesMember comparable, as it was released.
 	Keys *EncryptionKeys `json:"encryption_keys,omitempty"`
 }

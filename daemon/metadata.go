@@ -26,7 +26,7 @@ func (d *Daemon) startMetadata() {
 		Config: d.cfg, Self: d.dir.Node(), Catalog: masterrole.SeatOf(m.Role), Gossip: d.mesh,
 		Port: d.port, Dialer: d.dialer(), Conns: d.pool, RPC: d.rpc, Clock: d.clock, Keys: m.keys, Log: d.log, Lead: d.newMetadataLeader(watcher),
 		Issuers: d.issuers, AuditTrouble: m.audit.Trouble, NearlyFull: d.opts.MetadataNearlyFull, Delivery: m.courier.Delivery, MastersOnHost: mastersOnHost,
-		DiskStalls: d.diskStalls, LastBeat: d.pulse.LastBeat, OwnDisks: &d.ownDisks,
+		DiskStalls: d.diskStalls, LastBeat: d.pulse.LastBeat, OwnDisks: &d.ownDisks, Note: d.noteConfigured,
 		Sweep: func() cluster.S3Sweep {
 			s := m.blobs.State()
 			return cluster.S3Sweep{Lost: watcher.Loss(), Orphans: s.StoppedAt, Undeletable: s.Undeletable.First, Unswept: s.Unswept.First}

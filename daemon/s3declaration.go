@@ -51,6 +51,12 @@ func (d *Daemon) hasAllMasters() bool {
 	return !slices.ContainsFunc(masters, func(id cluster.NodeID) bool { return !disks.Has(id) })
 }
 
+// noteConfigured is noteDeclared for the rest of the configuration.
+func (d *Daemon) noteConfigured(ctx context.Context, change metadata.Report) {
+	d.log.Info("the configuration was applied", "change", change.Event)
+	d.auditedMetadata().Record(cluster.WithRequester(ctx, d.cfg.Address), change)
+}
+
 // noteDeclared records a change that the declaration has made, as an admin's change is recorded: in
 // the log, the events and the audit log.
 func (d *Daemon) noteDeclared(ctx context.Context, change metadata.Report) {

@@ -267,7 +267,7 @@ func Default() Config {
 			Stop:         30 * time.Second,
 			Lane:         true,
 		},
-		S3: S3{GarbageAfter: 6 * time.Hour, SignatureV2: true},
+		S3: S3{GarbageAfter: defaultGarbageAfter, TrashFor: DefaultTrashFor, SignatureV2: true},
 	}
 }
 

@@ -252,6 +252,8 @@ func (in *input) complete(cfg *Config) {
 	_, cfg.Master.GarbageThresholdSet = in.origins["master.garbage_threshold"]
 	_, cfg.Volume.ScrubSet = in.origins["volume.scrub"]
 	_, cfg.Volume.RepairRateSet = in.origins["volume.repair_rate"]
+	_, cfg.S3.TrashForSet = in.origins["s3.trash_for"]
+	_, cfg.S3.GarbageAfterSet = in.origins["s3.garbage_after"]
 	in.findCredentials(cfg)
 	in.completeDeclaration(cfg)
 	local, err := in.Interfaces()

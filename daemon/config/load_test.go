@@ -461,7 +461,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 
 		"s3.signature_v2": {"false", false}, "s3.like_minio": {"true", true}, "s3.cors_origins": {"https://*.a.test", []string{"https://*.a.test"}}, "name": {"n1", "n1"}, "access.s3_only": {"true", true},
 		"alerts.to": {"https://h/a,/k", []channel.Address{"https://h/a", "/k"}}, "alerts.heartbeat": {"/k", channel.Address("/k")}, "alerts.name": {"office", "office"},
-		"s3.admin": {"true", true}, "s3.declaration": {"/s3.toml", "/s3.toml"},
+		"s3.trash_for": {"30d", 30 * 24 * time.Hour}, "s3.admin": {"true", true}, "s3.declaration": {"/s3.toml", "/s3.toml"},
 		"s3.access_key": {"app", "app"}, "s3.encryption_key": {"/k", "/k"}, "s3.secret_key_file": {"/k", "/k"}, "s3.buckets": {"aaa,bbb:download", []string{"aaa", "bbb:download"}},
 	}
 	seen := map[string]string{}

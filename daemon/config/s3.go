@@ -15,6 +15,11 @@ import (
 // DefaultS3Port is the port of a section [s3] that names none.
 const DefaultS3Port = 9000
 
+// DefaultTrashFor is the trash of a new store.
+const DefaultTrashFor = 7 * 24 * time.Hour
+
+const defaultGarbageAfter = 6 * time.Hour
+
 const (
 	s3Section        = "s3"
 	encryptionKeyKey = "s3.encryption_key"
@@ -29,6 +34,7 @@ type S3 struct {
 	Website       Listen        `mapstructure:"website"`         // the port of web sites; the zero value is none
 	WebsiteURL    string        `mapstructure:"website_url"`     // a site is at BUCKET and a dot before its host; may be ""
 	GarbageAfter  time.Duration `mapstructure:"garbage_after"`   // how long the bytes of replaced and deleted objects stay
+	TrashFor      time.Duration `mapstructure:"trash_for"`       // how long removed objects can come back; see Trash
 	StopDelay     time.Duration `mapstructure:"stop_delay"`      // how long a stopping master serves after its health check fails
 	AuditLog      string        `mapstructure:"audit_log"`       // a file; "" for no log
 	AccessKey     string        `mapstructure:"access_key"`      // a key that is added once; "" for none
@@ -45,8 +51,19 @@ type S3 struct {
 	SecretKey Secret   `mapstructure:"-"` // from a variable, in place of SecretKeyFile; see ReadSecret
 	Ignored   []string `mapstructure:"-"` // the names of MinIO's variables that are set in vain
 
+	TrashForSet, GarbageAfterSet bool `mapstructure:"-"` // see Trash
+
 	MinIOOrigins []string `mapstructure:"-"` // from MinIO's variable; they count for buckets like MinIO
 	MinIOCORS    bool     `mapstructure:"-"` // all buckets treat web pages as those do, because `weedd server` has begun the store
+}
+
+// Trash returns for how long the configuration wants a trash, and whether it says so at all. Whoever has
+// set only s3.garbage_after has said when deleted objects are to go, and so wants none.
+func (s S3) Trash() (keep time.Duration, isSet bool) {
+	if s.TrashForSet || s.TrashFor != DefaultTrashFor {
+		return s.TrashFor, true
+	}
+	return 0, s.GarbageAfterSet || s.GarbageAfter != defaultGarbageAfter
 }
 
 // HasS3 reports whether the daemon serves S3.

@@ -36,9 +36,11 @@ func (l Loaded) Write(w io.Writer) error {
 	return err
 }
 
-// adapts reports whether k is not set, and weedd adapts its default to the disks.
+// adapts reports whether k is not set, and weedd adapts its default to the disks or to the store.
 func (c Config) adapts(k key) bool {
-	return k.name == "master.garbage_threshold" && !c.Master.HasGarbageThreshold() ||
+	return k.name == "s3.trash_for" && !c.S3.TrashForSet && c.S3.TrashFor == DefaultTrashFor ||
+		k.name == "s3.garbage_after" && !c.S3.GarbageAfterSet && c.S3.GarbageAfter == defaultGarbageAfter ||
+		k.name == "master.garbage_threshold" && !c.Master.HasGarbageThreshold() ||
 		k.name == "volume.scrub" && !c.Volume.HasScrub() || k.name == "volume.repair_rate" && !c.Volume.HasRepairRate()
 }
 

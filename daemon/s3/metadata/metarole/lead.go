@@ -22,6 +22,7 @@ type term struct {
 	store    metadata.Store // works before the store is open
 	member   *metagroup.Member
 	roster   roster
+	trash    trashChooser
 	catalog  Catalog
 	peers    *peers
 	work     func(ctx context.Context, store string) // may be nil
@@ -93,6 +94,11 @@ func (t *term) open(ctx context.Context, have catalog.Metadata) error {
 	if err := t.keepEncrypting(ctx, answer.Summary.ActiveKey); err != nil {
 		return fmt.Errorf("keep encryption on: %w", err)
 	}
+	if !have.Opened {
+		if err := t.trash.begin(ctx); err != nil {
+			return fmt.Errorf("turn the trash on: %w", err)
+		}
+	}
 	change := catalog.MetadataChange{Step: catalog.OpenMetadata, Store: have.Store, Founding: have.Founding, Spared: have.Spare, Floor: answer.Summary.Floor}
 	if err := t.peers.change(ctx, change); err != nil {
 		return err
@@ -117,6 +123,7 @@ func (t *term) workWhileOpen(ctx context.Context, have catalog.Metadata) {
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { t.limitFeeds(ctx) })
+	wg.Go(func() { t.trash.run(ctx) })
 	wg.Go(func() { t.warnOfDenials(ctx) })
 	if t.work != nil {
 		wg.Go(func() { t.work(ctx, have.Store) })

@@ -117,6 +117,8 @@ func contentsOf(s metadata.Summary, now time.Time, garbageAfter time.Duration) c
 		Buckets: s.Buckets, Keys: s.Keys, Objects: s.Usage.Objects, Uploads: s.Usage.Uploads, Bytes: s.Usage.Bytes, GarbageBytes: s.GarbageBytes,
 		AheadSeconds: int64(max(s.Now.Sub(now), 0) / time.Second), Recovered: s.IsRecovered(),
 	}
+	trash := s.Trash.Usage
+	c.Trash = cluster.S3Trash{Seconds: wholeSeconds(s.Trash.For), Objects: trash.Objects, Bytes: trash.Bytes, RowBytes: trash.RowBytes}
 	if !s.ActiveKey.IsZero() {
 		c.ActiveKey, c.NeededKeys = s.ActiveKey.String(), seal.Texts(s.NeededKeys())
 	}

@@ -50,6 +50,9 @@ type report struct {
 	UnsavedKeys    []seal.KeyID `json:"unsaved_keys,omitempty"`
 	KeyFileTrouble string       `json:"key_file_trouble,omitempty"`
 
+	SetsTrash    bool  `json:"sets_trash,omitempty"` // see cluster.NamesMember
+	TrashSeconds int64 `json:"trash_seconds,omitempty"`
+
 	SignIns *signIns `json:"sign_ins,omitempty"` // nil from an older release
 
 	// The rest is about its running member, if it has one.

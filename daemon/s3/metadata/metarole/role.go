@@ -5,6 +5,7 @@
 //	runner.go    open the member of one founding, and reopen it after a failure
 //	lead.go      the leader of the metadata opens the store; members.go keeps its members
 //	room.go      limit the feeds to the disks, and get the room of deleted rows back
+//	trash.go     store the choice of a trash, and describe the trash
 //	gate.go      keep a command out of the log until all masters can decode it
 //	obstacle.go  refuse requests at once that only an operator can help
 //	dirs.go      the directories, one for each founding
@@ -90,6 +91,8 @@ type Options struct {
 	Sweep func() cluster.S3Sweep
 	// Delivery says what that work has met with at a target. May be nil.
 	Delivery func(metadata.TargetID) cluster.S3Delivery
+	// Note records a change that the configuration has made. May be nil.
+	Note func(context.Context, metadata.Report)
 	// NearlyFull replaces the measurement of the disk, for tests. May be nil.
 	NearlyFull func() bool
 
@@ -355,6 +358,7 @@ func (r *Role) openMember(f metagroup.Founding, onDamage func()) (*metagroup.Mem
 func (r *Role) termOf(f metagroup.Founding, m *metagroup.Member) func(context.Context, metadata.Store) {
 	return func(ctx context.Context, store metadata.Store) {
 		t := &term{founding: f.Number, store: r.GateVersions(store), member: m, catalog: r.opts.Catalog, peers: r.peers, work: r.opts.Lead, log: r.opts.Log,
+			trash:  trashChooser{role: r, store: r.GateVersions(store)},
 			roster: roster{founding: f.Number, group: m.Group(), catalog: r.opts.Catalog, gossip: r.opts.Gossip, log: r.opts.Log}}
 		t.run(ctx)
 	}
@@ -368,6 +372,8 @@ func (r *Role) report(ctx context.Context, req reportRequest) (rep report) {
 	if issuers := r.opts.Issuers; issuers != nil {
 		defer func() { rep.SignIns = signInsOf(issuers, req) }()
 	}
+	keep, setsTrash := r.opts.Config.S3.Trash()
+	defer func() { rep.SetsTrash, rep.TrashSeconds = setsTrash && r.opts.Config.HasS3(), wholeSeconds(keep) }()
 	if req.ReadKeys {
 		r.opts.Keys.Read()
 	}

@@ -79,6 +79,7 @@ func describe(have catalog.Metadata, reports []report, currentIndex uint64) clus
 			m.Keys = &cluster.EncryptionKeys{IDs: seal.Texts(keys), Unsaved: seal.Texts(r.UnsavedKeys)}
 		}
 		m.KeyFileTrouble, m.FailingIssuer = r.KeyFileTrouble, r.failingIssuer()
+		m.SetsTrash, m.TrashSeconds = r.SetsTrash, r.TrashSeconds
 		id := metadataID(r.node, have.Founding)
 		if r.runs(have) {
 			id = r.RaftID
