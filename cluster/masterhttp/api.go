@@ -243,7 +243,7 @@ func (a *API) routeFiles() {
 }
 
 // s3Views are the routes of Options.S3 whose GET changes nothing.
-var s3Views = []string{"/cluster/s3/keys", "/cluster/s3/policies", "/cluster/s3/groups", "/cluster/s3/buckets", "/cluster/s3/encryption", "/cluster/s3/targets", "/cluster/s3/sign-ins"}
+var s3Views = []string{"/cluster/s3/keys", "/cluster/s3/policies", "/cluster/s3/groups", "/cluster/s3/buckets", "/cluster/s3/trash", "/cluster/s3/encryption", "/cluster/s3/targets", "/cluster/s3/sign-ins"}
 
 // routeKinds are the routes with counters of their own; all others count as web.Other.
 var routeKinds = map[string]web.RequestKind{"/submit": web.Submit, "/dir/assign": web.Assign, "/dir/lookup": web.Lookup}

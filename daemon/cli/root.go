@@ -90,7 +90,7 @@ func groupByTask(root, s3 *cobra.Command) {
 	addHeading(s3, "access and buckets", "key", "policy", "group", "bucket", "explain", "lifecycle", "encryption", "import")
 	addHeading(s3, "events and other sites", "target", "replica", "watch")
 	addHeading(s3, "maintain", "replication", "check", "compact")
-	addHeading(s3, "emergencies", "rewind", "salvage", "reset-time")
+	addHeading(s3, "emergencies", "rewind", "trash", "salvage", "reset-time")
 }
 
 // addHeading lists the named subcommands of parent under the next heading of its help. Each heading

@@ -84,7 +84,9 @@ func (c *callRecord) note(command metadata.Command, result metadata.Result, err 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !command.UndoableTo.IsZero() {
-		c.rewound = append(c.rewound, audit.Rewound(command, result)...)
+		if err == nil {
+			c.rewound = append(c.rewound, audit.Rewound(command, result)...)
+		}
 		return
 	}
 	if command.DeleteObjects != nil {

@@ -410,24 +410,28 @@ func TestARewindGoesInBoundedSteps(t *testing.T) {
 		write := func(key string) {
 			l.command(metadata.Command{Bucket: theBucket, PutObject: &metadata.PutObject{Key: key}})
 		}
+		const many = metadata.MaxPage/3 + 30 // a page ends within a key
 		l.put("busy", "good")
+		for i := range many {
+			l.put(fmt.Sprintf("many/%03d", i), "good")
+		}
 		at, want := mark(), []string{"busy replace"}
 		for range 2*metadata.MaxPage + 1 { // more than two pages of one key
 			write("busy")
 		}
-		for i := range metadata.MaxPage/3 + 30 { // a page ends within a key
-			want = append(want, fmt.Sprintf("many/%03d remove-newer", i))
-			for range 3 {
+		for i := range many {
+			want = append(want, fmt.Sprintf("many/%03d replace", i))
+			for range 2 {
 				write(fmt.Sprintf("many/%03d", i))
 			}
 		}
-		preview := l.ann.rewind("GET", at+"&remove-newer=true").is(t, want...)
+		preview := l.ann.rewind("GET", at).is(t, want...)
 		l.delay = time.Second
-		run := l.ann.rewind("POST", at+"&remove-newer=true").is(t, want...)
+		run := l.ann.rewind("POST", at).is(t, want...)
 		if preview.steps < 2 || run.steps < preview.steps+5 {
 			t.Errorf("the preview took %d steps, and the slow run %d", preview.steps, run.steps)
 		}
-		l.ann.send("GET /bucket", "").is(200, "<Key>busy<").lacks("many/")
+		l.ann.send("GET /bucket", "").is(200, "<Key>busy<").lacks("<Size>0<")
 	})
 }
 

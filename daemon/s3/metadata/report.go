@@ -71,7 +71,6 @@ func reportImport(c *Command) Report {
 	return Report{}
 }
 
-// reportChangeTrash makes an event of only the first page of an EmptyTrash.
 func reportChangeTrash(c *Command) (r Report) {
 	change := c.ChangeTrash
 	switch {
@@ -79,10 +78,8 @@ func reportChangeTrash(c *Command) (r Report) {
 		r = event("S3 keeps no trash")
 	case change.KeepFor != nil:
 		r = event("S3 keeps deleted objects in the trash for %s", cluster.Period(int64(*change.KeepFor/time.Second)))
-	case change.Empty != nil && change.Empty.FromKey == "":
+	case change.Empty != nil:
 		r = event("The trash of bucket %q was emptied, in whole or in part", c.Bucket.Name)
-	}
-	if change.Empty != nil {
 		r.Operation, r.Object = "EmptyTrash", change.Empty.Prefix
 	}
 	return r

@@ -135,7 +135,7 @@ func (s *state) setTrash(keep time.Duration) error {
 
 // setNoTrash turns the trash of a bucket off or on. The caller writes the bucket's row.
 func (w *writer) setNoTrash(b *bucket, isOff bool) {
-	if b.NoTrash && !isOff {
+	if b.NoTrash != isOff {
 		w.trashOf(b.name).missesUpTo(w.state.Now)
 	}
 	b.NoTrash = isOff

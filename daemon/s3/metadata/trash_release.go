@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"bytes"
+	"context"
 	"iter"
 	"time"
 
@@ -206,4 +207,16 @@ func listTrashes(r *reader, p Page) Answer {
 		a.Trashes = append(a.Trashes, decode[BucketTrash](r, row, value))
 	}
 	return a
+}
+
+// AllTrashes returns the descriptions of the trashes of all buckets, and the summary of their last page.
+func AllTrashes(ctx context.Context, ask func(context.Context, Query) (Answer, error)) (all []BucketTrash, _ *Summary, _ error) {
+	for page := (Page{}); ; {
+		a, err := ask(ctx, Query{Trashes: &page})
+		all = append(all, a.Trashes...)
+		if err != nil || !a.More {
+			return all, a.Summary, err
+		}
+		page.After = all[len(all)-1].Bucket
+	}
 }

@@ -74,6 +74,9 @@ func TestOpenAPIDescribesTheResponses(t *testing.T) {
 		"S3DueItem":          reflect.TypeFor[lifecycle.PreviewItem](),
 		"S3Rewind":           reflect.TypeFor[objects.Rewind](),
 		"S3RewindStep":       reflect.TypeFor[objects.RewindStep](),
+		"S3TrashList":        reflect.TypeFor[s3admin.TrashList](),
+		"S3TrashWalk":        reflect.TypeFor[s3admin.TrashWalk](),
+		"S3TrashStep":        reflect.TypeFor[s3admin.TrashStep](),
 		"S3Encryption":       reflect.TypeFor[s3admin.Encryption](),
 		"S3Explanation":      reflect.TypeFor[s3admin.Explanation](),
 		"S3TokenQuestion":    reflect.TypeFor[s3admin.TokenQuestion](),
@@ -185,6 +188,8 @@ func callS3Routes(master caller) {
 	master.call(200, "POST /cluster/s3/check", `{"phase":"names"}`)
 	master.call(200, "POST /cluster/s3/lifecycle", `{"bucket":"photos"}`)
 	master.call(409, "POST /cluster/s3/rewind", `{"bucket":"photos","at":"1999-01-01T00:00:00Z"}`)
+	master.call(200, "GET /cluster/s3/trash", "")
+	master.call(200, "POST /cluster/s3/trash", `{"bucket":"photos"}`)
 	master.call(400, "POST /cluster/s3/replica", `{"action":"promote","bucket":"photos"}`)
 	master.call(404, "POST /cluster/s3/replica", `{"action":"accept","bucket":"photos","key":"nobody"}`)
 	master.call(200, "POST /cluster/s3/replica", `{"action":"accept","bucket":"photos","key":"app","lock":true}`)

@@ -37,7 +37,7 @@ var looking = map[string]int{
 	"s3 key list": 0, "s3 key access list": 0, "s3 key policy list app": 0, "s3 key policy show app none": 1,
 	"s3 policy list": 0, "s3 policy show readonly": 0, "s3 group list": 0,
 	"s3 bucket list": 0, "s3 explain GetObject photos/cat --key app --referer https://example.org/": 0, "s3 check": 0,
-	"s3 lifecycle photos": 0, "s3 rewind s3://photos --at 1s": 0, "s3 salvage --dry-run": 0, "s3 encryption status": 0, "s3 replication": 0,
+	"s3 lifecycle photos": 0, "s3 trash": 0, "s3 rewind s3://photos --at 1s": 0, "s3 salvage --dry-run": 0, "s3 encryption status": 0, "s3 replication": 0,
 	"s3 target list": 0, "s3 target test none": 1, "s3 target compare none": 1, "s3 replica conflicts none": 1, "s3 watch photos": 1,
 }
 

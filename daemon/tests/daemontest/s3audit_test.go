@@ -42,6 +42,7 @@ func (h *s3BackupHost) changesOfAdmins(c *admin.Cluster) []auditedChange {
 		return metadata.Command{Bucket: photos, RestoreObject: &metadata.RestoreObject{Object: metadata.Object{Key: key, Size: 3}, Content: content}}
 	}
 	h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
+	h.do(metadata.Command{ChangeTrash: &metadata.ChangeTrash{KeepFor: new(time.Hour)}})
 	h.s3("PUT", "/photos/cat", "cat")
 	blobs := h.ask(metadata.Query{Bucket: photos, GetObject: &metadata.GetObject{Key: "cat", Blobs: true}}).Blobs[0]
 	beforeDeletion := time.Now().Format(time.RFC3339)
@@ -61,6 +62,7 @@ func (h *s3BackupHost) changesOfAdmins(c *admin.Cluster) []auditedChange {
 		post("buckets", "CreateBucket", `{"action": "add", "name": "copy"}`),
 		post("replica", "UpdateBucket", `{"action": "accept", "bucket": "copy", "key": "new"}`),
 		post("rewind", "Rewind", fmt.Sprintf(`{"bucket": "photos", "at": %q, "apply": true}`, beforeDeletion)),
+		post("trash", "EmptyTrash", `{"bucket": "photos", "empty": true}`),
 		post("check", "ResumeSweep", `{"phase": "sweep"}`),
 		post("reset-time", "ResetTime", `{}`),
 		post("targets", "PutTarget", `{"action": "add", "name": "hook", "kind": "webhook", "url": "http://hook.test/", "secret": "whsec_hush"}`),

@@ -50,15 +50,28 @@ type Line struct {
 }
 
 // Rewound returns a line for the version or delete marker that a command of a rewind has added, if it has.
-func Rewound(c metadata.Command, result metadata.Result) []Line {
+func Rewound(c metadata.Command, result metadata.Result) (lines []Line) {
 	switch {
 	case c.UndoableTo.IsZero():
+		return nil
 	case result.Object != nil:
-		return []Line{{Object: result.Object.Key, Version: string(result.Object.Version)}}
-	case len(result.Deleted) > 0:
-		return []Line{{Object: c.DeleteObjects.Objects[0].Key, Version: string(result.Deleted[0].Version), Marker: true}}
+		lines = []Line{{Object: result.Object.Key, Version: string(result.Object.Version)}}
+	case c.ReturnVersions != nil:
+		for _, item := range c.ReturnVersions.Items {
+			lines = append(lines, Line{Object: item.Key})
+		}
+	case c.DeleteObjects != nil:
+		for _, d := range c.DeleteObjects.Objects {
+			lines = append(lines, Line{Object: d.Key})
+		}
+		for _, d := range result.Deleted {
+			lines[d.Index].Version, lines[d.Index].Marker = string(d.Version), true
+		}
 	}
-	return nil
+	for _, refused := range slices.Backward(result.Refused) {
+		lines = slices.Delete(lines, refused.Index, refused.Index+1)
+	}
+	return lines
 }
 
 // maxText bounds a client's text in a line. Every valid one fits, even a source with each byte escaped.

@@ -62,6 +62,7 @@ type Bucket struct {
 	ObjectLock    bool   `json:"object_lock"`
 	PublicBy      string `json:"public_by,omitempty"` // policy or acl
 	LikeMinIO     bool   `json:"like_minio,omitempty"`
+	NoTrash       bool   `json:"no_trash,omitempty"`
 
 	Replica Replica                `json:"replica,omitzero"`
 	CORS    []declaration.CORSRule `json:"cors,omitempty"` // only in a ChangedBucket
@@ -77,8 +78,8 @@ type BucketList struct {
 }
 
 // BucketChange is the body of a POST to BucketsPath. What is nil stays as it is. Adding a bucket
-// that exists is refused unless it is as asked for, or lacks only its quota, its versioning, its CORS rules
-// or its expectation of uploads.
+// that exists is refused unless it is as asked for, or lacks only its quota, its versioning, its CORS rules,
+// its expectation of uploads, or the end of its trash.
 type BucketChange struct {
 	Action Action  `json:"action"`
 	Name   string  `json:"name"`
@@ -92,6 +93,7 @@ type BucketChange struct {
 	CORS       []declaration.CORSRule `json:"cors,omitzero"`        // empty for none
 
 	LikeMinIO *bool `json:"like_minio,omitempty"`
+	NoTrash   *bool `json:"no_trash,omitempty"`
 
 	ExpectEverySeconds *int64  `json:"expect_every_seconds,omitempty"` // 0 expects no upload, and removes the prefix
 	ExpectPrefix       *string `json:"expect_prefix,omitempty"`
@@ -131,6 +133,7 @@ func (c BucketChange) apply(b metadata.Bucket) (_ metadata.Bucket, err error) {
 	if b.LikeMinIO && c.ACL != nil && b.ACL.IsPublic() {
 		return b, fmt.Errorf("%w: an ACL allows nothing in a bucket like MinIO; give it a policy instead", volume.ErrBadRequest)
 	}
+	b.NoTrash = *cmp.Or(c.NoTrash, &b.NoTrash)
 	b.Expect = c.expectation(b.Expect)
 	return b, cmp.Or(err, metadata.CheckQuota(b.Quota), b.Expect.Check())
 }
@@ -148,7 +151,7 @@ func (s server) bucketOf(b metadata.Bucket) Bucket {
 		Objects: b.Usage.Objects, Uploads: b.Usage.Uploads, Bytes: b.Usage.Bytes, OldVersions: b.Usage.OldVersions, DeleteMarkers: b.Usage.DeleteMarkers,
 		QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Versioning: cmp.Or(strings.ToLower(string(b.Versioning)), "off"), ObjectLock: b.Lock != nil,
 		PublicBy: b.PublicBy(), Replica: Replica(b.Replica), Import: b.UnfinishedImport(), LikeMinIO: b.LikeMinIO,
-		Expected: b.Expected(),
+		Expected: b.Expected(), NoTrash: b.NoTrash,
 	}
 	out.Expected.Overdue = out.Expected.IsOverdueAt(s.Now())
 	for key, right := range b.Grants {
@@ -244,7 +247,7 @@ func planBucket(c BucketChange, old metadata.Bucket, isNew bool) (commands []met
 	if !s3rules.EqualCORS(old.CORS, next.CORS) {
 		update.CORS = &next.CORS
 	}
-	update.Expect = changed(old.Expect, next.Expect)
+	update.Expect, update.NoTrash = changed(old.Expect, next.Expect), changed(old.NoTrash, next.NoTrash)
 	if isNew {
 		commands = append(commands, metadata.Command{CreateBucket: &metadata.CreateBucket{Owner: next.Owner, ACL: next.ACL, LikeMinIO: next.LikeMinIO}})
 	} else {
@@ -254,7 +257,7 @@ func planBucket(c BucketChange, old metadata.Bucket, isNew bool) (commands []met
 	// Add may still set a first quota, since an earlier attempt may have ended right after creating the bucket.
 	replacesQuota := update.Quota != nil && old.Quota != metadata.Quota{}
 	replacesOthers := update.Versioning != nil && old.Versioning != metadata.Unversioned || update.CORS != nil && len(old.CORS) > 0
-	replacesOthers = replacesOthers || update.Expect != nil && old.Expect.Every != 0
+	replacesOthers = replacesOthers || update.Expect != nil && old.Expect.Every != 0 || update.NoTrash != nil && old.NoTrash
 	if c.Action == Add && (update.Owner != nil || update.ACL != nil || update.LikeMinIO != nil || replacesQuota || replacesOthers) {
 		return nil, s3error.New(s3error.BucketAlreadyExists, "bucket %s exists, with other settings; weedd s3 bucket set changes it", c.Name)
 	}

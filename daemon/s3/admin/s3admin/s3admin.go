@@ -45,7 +45,7 @@ type server struct {
 // Routes returns all routes.
 func Routes(o Options) []web.Route {
 	s := server{admin{o.Metadata}, o}
-	return slices.Concat(s.keyRoutes(), s.policyRoutes(), s.bucketRoutes(), s.storeRoutes(), s.encryptionRoutes(), s.targetRoutes())
+	return slices.Concat(s.keyRoutes(), s.policyRoutes(), s.bucketRoutes(), s.trashRoutes(), s.storeRoutes(), s.encryptionRoutes(), s.targetRoutes())
 }
 
 // Action is what a change does to a key, a bucket or a target.

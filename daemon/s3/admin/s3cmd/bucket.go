@@ -67,6 +67,7 @@ the bucket needs a policy.` + quotaHelp + expectHelp + likeMinIOHelp + adminHelp
   weedd s3 bucket set photos --quota-bytes 0
   weedd s3 bucket set photos --versioning
   weedd s3 bucket set photos --like-minio
+  weedd s3 bucket set cache --trash=false
   weedd s3 bucket set web1 --expect-every 24h --expect-prefix snapshots/
   echo '[{"origins": ["https://app.example.org"], "methods": ["GET", "PUT"]}]' | weedd s3 bucket set photos --cors /dev/stdin`,
 		}),
@@ -142,7 +143,7 @@ func describePublic(b s3admin.Bucket) string {
 func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 	var o common
 	var owner, acl, corsFile string
-	var versioning, likeMinIO, yes bool
+	var versioning, likeMinIO, trash, yes bool
 	quotaBytes, expectEvery, expectPrefix := "0", "0", ""
 	var quotaObjects int64
 	o.addFlags(cmd)
@@ -154,6 +155,7 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		cmd.Flags().BoolVar(&versioning, "versioning", false, "keep old versions; --versioning=false suspends that")
 		cmd.Flags().StringVar(&corsFile, "cors", "", "`file` with a JSON list of CORS rules, each with origins and methods; [] for none")
 		cmd.Flags().BoolVar(&likeMinIO, "like-minio", false, "give the bucket MinIO's habits; --like-minio=false ends them")
+		cmd.Flags().BoolVar(&trash, "trash", true, "keep what is deleted or overwritten in the trash; --trash=false ends that, as for a cache")
 		cmd.Flags().StringVar(&expectEvery, "expect-every", expectEvery,
 			"warn unless an upload comes once in this `time`, as in 24h or 7d; 0 for no warning")
 		cmd.Flags().StringVar(&expectPrefix, "expect-prefix", "", "count only uploads whose keys have this `prefix`")
@@ -174,6 +176,7 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 			Action: action, Name: args[0], Owner: ifGiven(cmd, "owner", owner), ACL: ifGiven(cmd, "acl", acl),
 			QuotaBytes: ifGiven(cmd, "quota-bytes", int64(size)), QuotaObjects: ifGiven(cmd, "quota-objects", quotaObjects),
 			Versioning: ifGiven(cmd, "versioning", versioning), LikeMinIO: ifGiven(cmd, "like-minio", likeMinIO),
+			NoTrash:            ifGiven(cmd, "trash", !trash),
 			ExpectEverySeconds: ifGiven(cmd, "expect-every", seconds),
 			ExpectPrefix:       ifGiven(cmd, "expect-prefix", expectPrefix),
 		}
@@ -184,7 +187,7 @@ func changingBucket(action s3admin.Action, cmd *cobra.Command) *cobra.Command {
 		}
 		if reflect.DeepEqual(change, s3admin.BucketChange{Action: s3admin.Set, Name: args[0]}) {
 			return command.UsageError("nothing to change; give --owner, --acl, --quota-bytes, --quota-objects, " +
-				"--versioning, --cors, --expect-every or --like-minio")
+				"--versioning, --cors, --expect-every, --trash or --like-minio")
 		}
 		if action == s3admin.Set && change.LikeMinIO != nil {
 			if err := o.confirmMark(cmd, change.Name, likeMinIO, yes); err != nil {

@@ -2,6 +2,7 @@ package s3cmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -31,11 +32,14 @@ func newRewindCommand() *cobra.Command {
 		Short: "Roll a bucket, a prefix or an object back to an earlier time",
 		Long: `Roll objects back to the time in --at. The versions that were current at that time become
 current again, and objects that had been deleted by then are deleted again. Without
---apply, the command only shows what it would do. The bucket must have versioning enabled.
+--apply, the command only shows what it would do.
 
-A rewind only adds versions and delete markers, and it prints the command that undoes it.
-The added versions are copies, so they need disk space; if the store lacks it, nothing is
-changed. If the command is interrupted, run it again.
+It takes the versions from the trash, also after their bucket was deleted. That needs no
+disk space. An old version that is still in its bucket is copied instead; if the store
+lacks the space for that, nothing is changed. In a store without a trash, the bucket must
+have versioning enabled.
+
+A rewind prints the command that undoes it. If it is interrupted, run it again.
 
 An object that has no version that old is listed separately and left alone, because its
 old version may have expired. --remove-newer deletes these objects too.` + adminHelp,
@@ -56,18 +60,23 @@ old version may have expired. --remove-newer deletes these objects too.` + admin
 
 // rewindResult is the output of rewind --json.
 type rewindResult struct {
-	URL      string                               `json:"url"`
-	At       time.Time                            `json:"at"`
-	Applied  bool                                 `json:"applied"`
-	Examined int64                                `json:"examined"` // versions and delete markers
-	Actions  map[objects.RewindAction]rewoundKeys `json:"actions"`
-	Bytes    int64                                `json:"bytes"`           // that are copied
-	Apply    string                               `json:"apply,omitempty"` // the command that carries out a preview
-	Undo     string                               `json:"undo,omitempty"`  // the command that undoes the changes
+	URL       string                               `json:"url"`
+	At        time.Time                            `json:"at"`
+	Applied   bool                                 `json:"applied"`
+	Examined  int64                                `json:"examined"` // versions and delete markers
+	Actions   map[objects.RewindAction]rewoundKeys `json:"actions"`
+	Bytes     int64                                `json:"bytes"`                // that are copied
+	FromTrash int64                                `json:"from_trash,omitempty"` // the bytes that come back without a copy
+	Trash     *objects.RewindTrash                 `json:"trash,omitempty"`
+	Apply     string                               `json:"apply,omitempty"` // the command that carries out a preview
+	Undo      string                               `json:"undo,omitempty"`  // the command that undoes the changes
 
 	first  objects.RewindStep
 	room   s3import.Room // of the store, for the copies
 	writes int
+
+	fromEarlierBucket bool
+	create            string // the command that creates the bucket, if it was deleted
 }
 
 // rewoundKeys are the keys that have one action.
@@ -92,13 +101,25 @@ func (o *rewindOptions) run(cmd *cobra.Command, url string) error {
 	if err := o.print(cmd, result, result.text()); err != nil {
 		return err
 	}
+	if o.apply && result.create != "" {
+		return errors.New("nothing was changed, because the bucket must be created first")
+	}
 	return result.failure()
 }
 
-func (o *rewindOptions) request(url string) (ask objects.Rewind, err error) {
+// parseFolder reads an operand that names a bucket, a prefix or an object.
+func parseFolder(url string) (backup.Scope, error) {
 	scope, err := backup.ParseURL(url)
 	if err != nil || scope.Bucket == "" {
-		return ask, command.UsageError("%q names no folder; examples: s3://photos, s3://photos/2026/", url)
+		return scope, command.UsageError("%q names no folder; examples: s3://photos, s3://photos/2026/", url)
+	}
+	return scope, nil
+}
+
+func (o *rewindOptions) request(url string) (ask objects.Rewind, err error) {
+	scope, err := parseFolder(url)
+	if err != nil {
+		return ask, err
 	}
 	ask = objects.Rewind{Bucket: scope.Bucket, Prefix: scope.Prefix, Exact: scope.Exact, RemoveNewer: o.removeNewer}
 	if ask.At, err = command.ParsePast(o.at, time.Now()); err != nil {
@@ -117,15 +138,22 @@ func (o *rewindOptions) request(url string) (ask objects.Rewind, err error) {
 // whether the quota and the store have room, and its time is the one that undoes the changes.
 func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects.Rewind) (*rewindResult, error) {
 	preview, err := o.walk(cmd, c, ask, "examining", 0)
-	if err != nil || preview.writes == 0 {
-		return preview, err
+	if err != nil {
+		return nil, err
+	}
+	trash := cmp.Or(preview.Trash, &objects.RewindTrash{})
+	if endsWarning := o.apply && trash.Warns && !trash.NoBucket; preview.writes == 0 && !endsWarning {
+		return preview, nil
+	}
+	if trash.NoBucket {
+		preview.create = o.cluster.CommandLine(cmd, "s3", "bucket", "add", ask.Bucket, "--owner", cmp.Or(trash.Owner, "KEY"))
 	}
 	ask.UnchangedSince = cmp.Or(ask.UnchangedSince, preview.first.Now)
 	preview.Apply = o.commandLine(cmd, ask)
 	if preview.room, err = s3import.MeasureRoom(cmd.Context(), c, preview.Bytes); err != nil {
 		return nil, err
 	}
-	if !o.apply || preview.checkRoom() != nil {
+	if !o.apply || preview.checkRoom() != nil || trash.NoBucket {
 		return preview, nil
 	}
 	undo := o.commandLine(cmd, objects.Rewind{Bucket: ask.Bucket, Prefix: ask.Prefix, At: preview.first.Now})
@@ -162,7 +190,7 @@ func (o *rewindOptions) walk(cmd *cobra.Command, c *admin.Cluster, ask objects.R
 			return nil, err
 		}
 		if ask.After == "" {
-			result.first = step
+			result.first, result.Trash = step, step.Trash
 		}
 		result.add(step, o.limit)
 		percent := min(100*result.Examined/cmp.Or(versions, step.Stored, 1), 100)
@@ -184,16 +212,25 @@ func (r *rewindResult) add(step objects.RewindStep, limit int) {
 		switch change.Action {
 		case objects.Replace, objects.Undelete, objects.Remove, objects.RemoveNewer:
 			r.writes++
-			r.Bytes += change.Size
+			r.addBytes(change)
 		}
 	}
+}
+
+func (r *rewindResult) addBytes(change objects.RewindChange) {
+	if change.FromTrash {
+		r.FromTrash += change.Size
+	} else {
+		r.Bytes += change.Size
+	}
+	r.fromEarlierBucket = r.fromEarlierBucket || change.FromEarlierBucket
 }
 
 // checkRoom returns an error if the store or the bucket's quota lacks room for the copies. Half a rewind would fill the
 // store with copies that a lock may keep for long.
 func (r *rewindResult) checkRoom() error {
 	need := command.FormatBytes(r.Bytes)
-	if r.room.IsSurelyTooSmall() {
+	if r.Bytes > 0 && r.room.IsSurelyTooSmall() {
 		return fmt.Errorf("the copies need %s, and the store has room for %s; add a disk, or rewind a smaller folder",
 			need, command.FormatBytes(*r.room.Usable))
 	}
@@ -246,16 +283,51 @@ func (r *rewindResult) text() string {
 			fmt.Fprintf(&b, "  and %d more; --limit 0 lists all\n", unlisted)
 		}
 	}
+	r.writeNotesOnTrash(&b)
 	what := fmt.Sprintf("%s as of %s", command.EscapeLine(r.URL), r.At.Format(time.RFC3339))
 	switch keys, bytes := volume.Count(r.writes, "key"), command.FormatBytes(r.Bytes); {
 	case r.Applied:
 		fmt.Fprintf(&b, "%s: changed %s, and copied %s; this undoes it:\n  %s\n", what, keys, bytes, r.Undo)
 	case r.writes == 0:
 		fmt.Fprintf(&b, "%s: nothing to change\n", what)
+	case r.create != "":
+		fmt.Fprintf(&b, "%s: would change %s; nothing was changed yet. These do it:\n  %s\n  %s\n", what, keys, r.create, r.Apply)
 	case r.checkRoom() != nil:
 		fmt.Fprintf(&b, "%s: would change %s, and copy %s; nothing was changed yet. Once there is room, this does it:\n  %s\n", what, keys, bytes, r.Apply)
 	default:
 		fmt.Fprintf(&b, "%s: would change %s, and copy %s; nothing was changed yet. This does it:\n  %s\n", what, keys, bytes, r.Apply)
 	}
 	return b.String()
+}
+
+func (r *rewindResult) writeNotesOnTrash(b *strings.Builder) {
+	trash := r.Trash
+	if trash == nil {
+		return
+	}
+	if r.FromTrash > 0 {
+		fmt.Fprintf(b, "from the trash, without a copy: %s\n", command.FormatBytes(r.FromTrash))
+	}
+	if trash.Off {
+		fmt.Fprintln(b, "this may be incomplete: the bucket's trash is off")
+	} else if trash.Incomplete {
+		fmt.Fprintln(b, "this may be incomplete: the trash does not have all that was deleted or overwritten since that time")
+	}
+	if trash.NoBucket {
+		fmt.Fprintln(b, "the bucket was deleted, and its settings do not come back; if its owner's key was stolen, give the new one another owner")
+	} else if r.fromEarlierBucket {
+		fmt.Fprintf(b, "these objects are from a deleted bucket of the same name; the present one %s\n", describeAccess(trash))
+	}
+}
+
+// describeAccess says who gets what a rewind brings into a bucket.
+func describeAccess(t *objects.RewindTrash) string {
+	owner := "has no owner"
+	if t.Owner != "" {
+		owner = "belongs to key " + t.Owner
+	}
+	if t.PublicBy != "" {
+		return owner + ", and is PUBLIC by its " + t.PublicBy
+	}
+	return owner + ", and is not public"
 }

@@ -37,7 +37,7 @@ its configuration.`,
   weedd s3 key add viewer --read photos --create-buckets=false`,
 	}
 	cmd.AddCommand(newKeyCommand(), newPolicyCommand(), newGroupCommand(), newBucketCommand(), newExplainCommand(), newCheckCommand(), newSalvageCommand(), newCompactCommand(),
-		newLifecycleCommand(), newRewindCommand(), newResetTimeCommand(), newReplicaCommand(), newEncryptionCommand(), newTargetCommand(), newWatchCommand(),
+		newLifecycleCommand(), newRewindCommand(), newTrashCommand(), newResetTimeCommand(), newReplicaCommand(), newEncryptionCommand(), newTargetCommand(), newWatchCommand(),
 		newImportCommand())
 	return cmd
 }

@@ -3,7 +3,6 @@ package objects
 import (
 	"errors"
 	"net/http"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,8 +16,8 @@ import (
 	"weedd/volume"
 )
 
-// Rewind asks for one step of bringing a folder back as it was at a time. A rewind only adds versions and
-// delete markers. It keeps no state between its steps, and a step that is repeated changes nothing twice.
+// Rewind asks for one step of bringing a folder back as it was at a time. A rewind adds versions and delete
+// markers, and what it displaces goes to the trash. It keeps no state between its steps, and a step that is repeated changes nothing twice.
 type Rewind struct {
 	Bucket string    `json:"bucket"`
 	Prefix string    `json:"prefix,omitempty"`
@@ -39,7 +38,8 @@ type RewindStep struct {
 	Stored    int64          `json:"stored"`               // those of the whole bucket
 	FreeBytes *int64         `json:"free_bytes,omitempty"` // in the bucket's quota, if it has one
 	Changes   []RewindChange `json:"changes,omitempty"`
-	Next      string         `json:"next,omitempty"` // "" after the last step
+	Next      string         `json:"next,omitempty"`  // "" after the last step
+	Trash     *RewindTrash   `json:"trash,omitempty"` // nil if the step has not used it
 }
 
 // RewindChange says what becomes of a key that is not as it was.
@@ -53,8 +53,16 @@ type RewindChange struct {
 	Size     int64              `json:"size,omitempty"`
 	Modified time.Time          `json:"modified,omitzero"`
 
-	err error
+	FromTrash         bool `json:"from_trash,omitempty"`          // so no bytes are copied
+	FromEarlierBucket bool `json:"from_earlier_bucket,omitempty"` // one of the same name, which was deleted
+
+	history metadata.History
+	err     error
 }
+
+func (c *RewindChange) bringsBack() bool { return c.Action == Replace || c.Action == Undelete }
+func (c *RewindChange) needsCopy() bool  { return c.bringsBack() && !c.FromTrash }
+func (c *RewindChange) deletes() bool    { return c.Action == Remove || c.Action == RemoveNewer }
 
 // RewindAction is the kind of a RewindChange.
 type RewindAction string
@@ -85,12 +93,17 @@ type rewinder struct {
 	bucket    *metadata.Bucket
 	began     time.Time  // by the store's time
 	activeKey seal.KeyID // when it began
+	hasTrash  bool       // the store
+
+	// These are set by a step that uses the trash.
+	trash     *RewindTrash
+	trashRows int64
 }
 
 // RewindStep carries out one step with the rights of r's caller. A key that fails does not stop the others.
 func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep, err error) {
 	w := &rewinder{Handlers: h, Rewind: ask, r: r}
-	if err := w.readTime(); err != nil {
+	if err := w.readStore(); err != nil {
 		return step, err
 	}
 	keys, more, err := w.listKeys()
@@ -99,14 +112,16 @@ func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep
 	}
 	changes := w.rewindKeys(keys)
 	if len(changes) < len(keys) || more {
-		step.Next = keys[len(changes)-1].latest.Key
+		step.Next = keys[len(changes)-1].Key
 	}
 	for i, change := range changes {
-		step.Examined += keys[i].versions
+		step.Examined += max(keys[i].Examined, 1)
 		if errors.Is(change.err, volume.ErrWayBack) { // so no key has changed, and the admin is warned
 			return RewindStep{}, change.err
 		}
-		if change.err != nil {
+		if code := s3error.CodeOf(change.err); code == s3error.PreconditionFailed || code == s3error.NoSuchKey {
+			change = RewindChange{Key: change.Key, Action: Changed}
+		} else if change.err != nil {
 			change.Action, change.Error = Failed, r.Explain(change.err).Message
 		}
 		if change.Action != "" {
@@ -114,21 +129,26 @@ func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep
 		}
 	}
 	usage, quota := w.bucket.Usage, w.bucket.Quota
-	step.Now, step.Stored = w.began, usage.Objects+usage.OldVersions+usage.DeleteMarkers
+	step.Now, step.Stored = w.began, usage.Objects+usage.OldVersions+usage.DeleteMarkers+w.trashRows
+	step.Trash = w.trash
 	if quota.Bytes > 0 {
 		step.FreeBytes = new(max(quota.Bytes-usage.Bytes, 0))
+	}
+	if w.Apply && w.trash != nil && step.Next == "" {
+		return step, w.answerBrake()
 	}
 	return step, r.Context().Err()
 }
 
-// readTime notes the store's time and key, and checks the time to return to. All that the step finds is dated
+// readStore notes the store's time, key and trash, and checks the time to return to. All that the step finds is dated
 // no later than the former, and metadata.Command.UndoableTo has all that it writes dated later.
-func (w *rewinder) readTime() error {
+func (w *rewinder) readStore() error {
 	answer, err := w.metadata.Ask(w.r.Context(), metadata.Query{Caller: metadata.Caller{Admin: true}, Summary: &struct{}{}})
 	if err != nil {
 		return err
 	}
 	w.began, w.activeKey = answer.Summary.Now, answer.Summary.ActiveKey
+	w.hasTrash = answer.Summary.Trash.IsOn()
 	if w.began.Nanosecond() == 0 { // it must not come back as an At that covers its whole second
 		w.began = w.began.Add(time.Nanosecond)
 	}
@@ -143,71 +163,40 @@ func (w *rewinder) readTime() error {
 	return nil
 }
 
-// keyHistory is what a rewind needs to know of the versions of a key.
-type keyHistory struct {
-	latest   *metadata.Object
-	then     *metadata.Object // the newest that is not dated after the time to return to; nil if there is none
-	versions int64            // that were examined
-}
-
-// listKeys returns the keys in one page of versions, and whether more follow. A key that the page cuts off is left to
-// the next step. But if it has filled the page, further pages are read until its version of that time is found.
-func (w *rewinder) listKeys() (keys []keyHistory, more bool, err error) {
-	list := metadata.ListVersions{Page: metadata.Page{Prefix: w.Prefix, After: w.After, Limit: metadata.MaxPage}}
-	page, err := w.r.List(w.metadata, metadata.Query{ListVersions: &list}, metadata.MaxPage)
-	if err != nil {
+// listKeys returns the histories of the keys of this step, and whether more follow. Only an admin's have the trash.
+func (w *rewinder) listKeys() (keys []metadata.History, more bool, err error) {
+	list, usesTrash := w.listVersions, w.r.Caller.Admin && w.hasTrash
+	if usesTrash {
+		list = w.listWithTrash
+	}
+	keys, more, err = list()
+	switch {
+	case err != nil:
 		return nil, false, err
-	}
-	w.bucket = page.Bucket
-	if w.Apply && w.bucket.Replica.IsReadOnly() {
+	case w.Apply && w.bucket.Replica.IsReadOnly():
 		return nil, false, rights.ErrReadOnlyReplica(w.bucket.Name)
+	case usesTrash || w.bucket.Versioning == metadata.VersioningEnabled:
+		return keys, more, nil
 	}
-	if w.bucket.Versioning != metadata.VersioningEnabled {
-		return nil, false, s3error.New(s3error.InvalidBucketState, "Versioning is not enabled in bucket %q, and a rewind needs it.", w.bucket.Name)
+	otherWay := "The store has no trash."
+	if w.hasTrash {
+		otherWay = "With the admin's token, a rewind uses the trash instead."
 	}
-	keys = addVersions(nil, page.Objects, w.At)
-	for page.More && len(keys) == 1 && keys[0].then == nil {
-		last := page.Objects[len(page.Objects)-1]
-		list.Page.After, list.AfterVersion = last.Key, last.Version
-		if page, err = w.ask(w.r, metadata.Query{ListVersions: &list}); err != nil {
-			return nil, false, err
-		}
-		keys = addVersions(keys, page.Objects, w.At)
-	}
-	if w.Exact {
-		return slices.DeleteFunc(keys, func(k keyHistory) bool { return k.latest.Key != w.Prefix }), false, nil
-	}
-	if page.More && len(keys) > 1 {
-		keys = keys[:len(keys)-1]
-	}
-	return keys, page.More, nil
-}
-
-// addVersions adds a page of versions to the histories of their keys. Among versions of equal times, the order
-// of the listing tells which was written last.
-func addVersions(keys []keyHistory, page []metadata.Object, at time.Time) []keyHistory {
-	for _, version := range page {
-		if len(keys) == 0 || keys[len(keys)-1].latest.Key != version.Key {
-			keys = append(keys, keyHistory{latest: &version})
-		}
-		k := &keys[len(keys)-1]
-		k.versions++
-		if k.then == nil && !version.Modified.After(at) {
-			k.then = &version
-		}
-	}
-	return keys
+	return nil, false, s3error.New(s3error.InvalidBucketState, "Versioning is not enabled in bucket %q, and a rewind needs it. %s", w.bucket.Name, otherWay)
 }
 
 // rewindKeys returns a change for each of the first keys: for all, unless the step's time runs out.
-func (w *rewinder) rewindKeys(keys []keyHistory) []RewindChange {
+func (w *rewinder) rewindKeys(keys []metadata.History) []RewindChange {
 	changes := make([]RewindChange, len(keys))
 	var workers errgroup.Group
 	workers.SetLimit(rewindWorkers)
 	begun, deadline := 0, time.Now().Add(rewindStepTime)
 	for i, k := range keys {
 		workers.Go(func() error {
-			changes[i] = w.rewindKey(k)
+			changes[i] = w.plan(k)
+			if w.Apply && changes[i].needsCopy() {
+				changes[i].err = w.bringBack(k)
+			}
 			return nil
 		})
 		begun++
@@ -216,60 +205,65 @@ func (w *rewinder) rewindKeys(keys []keyHistory) []RewindChange {
 		}
 	}
 	_ = workers.Wait() // each change has its own error
+	if w.Apply {
+		w.sendInBatches(changes[:begun])
+	}
 	return changes[:begun]
 }
 
-// rewindKey decides what becomes of a key, and does it unless this is a preview. The change has no action if
-// the key is as it was.
-func (w *rewinder) rewindKey(k keyHistory) RewindChange {
-	c := RewindChange{Key: k.latest.Key}
+// plan returns what is to become of a key. The change has no action if the key is as it was.
+func (w *rewinder) plan(k metadata.History) RewindChange {
+	c := RewindChange{Key: k.Key, history: k}
 	c.Action, c.err = w.decide(k)
-	if c.err != nil || c.Action == "" || c.Action == KeepNewer || c.Action == StaysDeleted {
+	if !c.bringsBack() && !c.deletes() {
 		return c
 	}
-	if !w.UnchangedSince.IsZero() && k.latest.Modified.After(w.UnchangedSince) {
+	if !w.UnchangedSince.IsZero() && k.Latest != nil && k.Latest.Modified.After(w.UnchangedSince) {
 		return RewindChange{Key: c.Key, Action: Changed}
 	}
-	write := w.addMarker
-	if c.Action == Replace || c.Action == Undelete {
-		write = w.bringBack
-		c.Version, c.Size, c.Modified = k.then.Version, k.then.Size, k.then.Modified
-	}
-	if w.Apply {
-		c.err = write(k)
-	}
-	if code := s3error.CodeOf(c.err); code == s3error.PreconditionFailed || code == s3error.NoSuchKey {
-		return RewindChange{Key: c.Key, Action: Changed}
+	if c.bringsBack() {
+		c.Version, c.Size, c.Modified = k.Then.Version, k.Then.Size, k.Then.Modified
+		c.FromTrash, c.FromEarlierBucket = k.Past == metadata.PastInTrash, k.InEarlierBucket
 	}
 	return c
 }
 
 // decide returns the action that makes a key what it was; "" if it needs none.
-func (w *rewinder) decide(k keyHistory) (RewindAction, error) {
-	switch {
-	case k.then == k.latest:
+func (w *rewinder) decide(k metadata.History) (RewindAction, error) {
+	switch isDeleted := isDeletedNow(k); {
+	case k.Past == metadata.PastAsNow, k.Past == metadata.PastDeleted && isDeleted:
 		return "", nil
-	case k.then == nil && k.latest.DeleteMarker:
-		return StaysDeleted, nil
-	case k.then == nil && w.RemoveNewer:
-		return RemoveNewer, nil
-	case k.then == nil:
-		return KeepNewer, nil
-	case !k.then.Replaced.After(w.At): // what had replaced it by then is no longer listed
-		return "", s3error.New(s3error.NoSuchVersion, "Its version of that time was deleted or has expired. The one before it is %s.", k.then.Version)
-	case k.then.DeleteMarker && k.latest.DeleteMarker:
-		return "", nil
-	case k.then.DeleteMarker:
+	case k.Past == metadata.PastDeleted:
 		return Remove, nil
-	case k.latest.DeleteMarker:
+	case k.Past == metadata.PastUnknown:
+		return w.decideWithoutVersion(isDeleted), nil
+	case k.Past == metadata.PastGone && w.trash != nil:
+		return "", s3error.New(s3error.NoSuchVersion, "Its version of that time is neither in the bucket nor in the trash.")
+	case k.Past == metadata.PastGone:
+		return "", s3error.New(s3error.NoSuchVersion, "Its version of that time was deleted or has expired. The one before it is %s.", k.Then.Version)
+	case isDeleted:
 		return Undelete, nil
+	case k.Past == metadata.PastInTrash:
+		return Replace, nil
 	}
-	same, err := w.isCopyOf(k.latest, k.then)
-	if same {
-		return "", nil
+	same, err := w.isCopyOf(k.Latest, k.Then)
+	if same || err != nil {
+		return "", err
 	}
-	return Replace, err
+	return Replace, nil
 }
+
+func (w *rewinder) decideWithoutVersion(isDeleted bool) RewindAction {
+	switch {
+	case isDeleted:
+		return StaysDeleted
+	case w.RemoveNewer:
+		return RemoveNewer
+	}
+	return KeepNewer
+}
+
+func isDeletedNow(k metadata.History) bool { return k.Latest == nil || k.Latest.DeleteMarker }
 
 // Rewind answers weedd's own operation: a GET is the preview of one step, and a POST carries it out.
 func (h *Handlers) Rewind(w http.ResponseWriter, r *s3request.Request) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"reflect"
+	"slices"
 
 	"weedd/daemon/s3/access/policy"
 	"weedd/daemon/s3/api/s3error"
@@ -47,11 +48,11 @@ func (w *rewinder) isCopyOf(a, b *metadata.Object) (bool, error) {
 }
 
 // whileUnchanged returns the condition that the key is still as it was listed.
-func (k keyHistory) whileUnchanged() metadata.Condition {
-	if k.latest.DeleteMarker {
+func whileUnchanged(k metadata.History) metadata.Condition {
+	if isDeletedNow(k) {
 		return metadata.Condition{IfNoneMatch: "*"}
 	}
-	return metadata.Condition{IfMatch: k.latest.ETag}
+	return metadata.Condition{IfMatch: k.Latest.ETag}
 }
 
 // send sends a command that has no blobs.
@@ -70,19 +71,53 @@ func (w *rewinder) sendContent(bucket *metadata.Bucket, origin blobs.Origin, con
 	return err
 }
 
-func (w *rewinder) addMarker(k keyHistory) error {
-	deletion := metadata.Deletion{Key: k.latest.Key, Condition: k.whileUnchanged()}
-	result, err := w.send(metadata.Command{DeleteObjects: &metadata.DeleteObjects{Objects: []metadata.Deletion{deletion}}})
-	if len(result.Refused) > 0 {
-		return s3error.New(s3error.Code(result.Refused[0].Code), "%s", result.Refused[0].Message)
+// sendInBatches carries out the changes that copy no bytes, with many keys in a command.
+func (w *rewinder) sendInBatches(changes []RewindChange) {
+	var returns, deletions []*RewindChange
+	for i, c := range changes {
+		if c.FromTrash {
+			returns = append(returns, &changes[i])
+		} else if c.deletes() {
+			deletions = append(deletions, &changes[i])
+		}
 	}
+	for batch := range slices.Chunk(returns, metadata.MaxReturns) {
+		command := &metadata.ReturnVersions{}
+		for _, c := range batch {
+			command.Items = append(command.Items, metadata.Return{Key: c.Key, From: c.history.From, Condition: whileUnchanged(c.history)})
+		}
+		w.sendBatch(metadata.Command{ReturnVersions: command}, batch)
+	}
+	for batch := range slices.Chunk(deletions, metadata.MaxReturns) {
+		command := &metadata.DeleteObjects{}
+		for _, c := range batch {
+			command.Objects = append(command.Objects, metadata.Deletion{Key: c.Key, Condition: whileUnchanged(c.history)})
+		}
+		w.sendBatch(metadata.Command{DeleteObjects: command}, batch)
+	}
+}
+
+// sendBatch sends a command that has one key for each change, and gives each change its error.
+func (w *rewinder) sendBatch(command metadata.Command, batch []*RewindChange) {
+	result, err := w.send(command)
+	for _, c := range batch {
+		c.err = err
+	}
+	for _, refused := range result.Refused {
+		batch[refused.Index].err = s3error.New(s3error.Code(refused.Code), "%s", refused.Message)
+	}
+}
+
+// answerBrake ends the warning of the bucket's brake, and keeps what the rewind has undone from raising one.
+func (w *rewinder) answerBrake() error {
+	_, err := w.do(w.r, exactBucket(w.bucket), metadata.Command{ChangeTrash: &metadata.ChangeTrash{AnswerBrake: &struct{}{}}})
 	return err
 }
 
 // bringBack makes a copy of the version of that time the current one.
-func (w *rewinder) bringBack(k keyHistory) error {
+func (w *rewinder) bringBack(k metadata.History) error {
 	var allParts *metadata.Span
-	source, err := w.readVersion(k.then, allParts)
+	source, err := w.readVersion(k.Then, allParts)
 	if err != nil {
 		return err
 	}
@@ -93,7 +128,7 @@ func (w *rewinder) bringBack(k keyHistory) error {
 	bucket := new(*w.bucket) // a copy for each key, since commit may change it
 	bucket.ActiveKey = w.activeKey
 	if old.PartCount > 0 {
-		return w.copyInParts(bucket, source, k.whileUnchanged())
+		return w.copyInParts(bucket, source, whileUnchanged(k))
 	}
 	origin := originIn(bucket, old.Key)
 	origin.Customer = old.Parts[0].Customer
@@ -101,7 +136,7 @@ func (w *rewinder) bringBack(k keyHistory) error {
 	if err != nil {
 		return err
 	}
-	put := putRequest{Key: old.Key, Meta: w.metaOf(old), Condition: k.whileUnchanged(), via: metadata.ViaCopy}
+	put := putRequest{Key: old.Key, Meta: w.metaOf(old), Condition: whileUnchanged(k), via: metadata.ViaCopy}
 	return w.sendContent(bucket, origin, content, put.command)
 }
 

@@ -1,13 +1,19 @@
 // The dialogs that bring a folder back as it was at a time: the question, the preview, and the outcome.
 /** @import { Client } from './s3.js' */
+import { askForToken } from './admin.js';
 import { ask } from './dialog.js';
 import { button, checkbox, el, field, option } from './dom.js';
 import { bytes, count, number, time, visible } from './format.js';
 import { soft, warning } from './inputs.js';
+import { callMaster, may } from './person.js';
 import { now } from './relay.js';
 import { Tally } from './tally.js';
 
-/** @typedef {{client: Client, bucket: string, prefix: string, onChange: () => void}} Folder */
+/** @typedef {{client: Client, bucket: string, prefix: string, onChange: () => void, usesTrash?: boolean}} Folder */
+/** @typedef {{at: string, after?: string, unchanged_since?: string, remove_newer?: boolean}} Query */
+/** @typedef {{key: string, action: string, size?: number, error?: string, modified?: string, from_trash?: boolean, from_earlier_bucket?: boolean}} Change */
+/** @typedef {{incomplete?: boolean, owner?: string, public_by?: string}} Trash */
+/** @typedef {{now: string, examined: number, changes?: Change[], next?: string, trash?: Trash}} Step */
 
 // Each action of the gateway, as the preview and the outcome call it.
 /** @type {Record<string, [string, string]>} */
@@ -26,34 +32,61 @@ const actions = {
  * step sends one request of a preview (GET) or of a rewind (POST).
  * @param {Folder} folder
  * @param {string} method
- * @param {Record<string, unknown>} query
- * @returns {Promise<any>}
+ * @param {Query} query
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Step>}
  */
-const step = async ({ client, bucket, prefix }, method, query) => (await client.send(method, { bucket }, { query: { 'weedd-rewind': '', prefix, ...query } })).xml;
+const step = (folder, method, query, signal) => (folder.usesTrash ? stepAsAdmin : stepWithKey)(folder, method, query, signal);
+
+/** @type {typeof step} */
+async function stepAsAdmin({ bucket, prefix }, method, query, signal) {
+  const body = JSON.stringify({ bucket, prefix, ...query, apply: method === 'POST' });
+  return JSON.parse(await callMaster('POST', 'cluster/s3/rewind', { body, signal }));
+}
+
+/** @type {typeof step} */
+async function stepWithKey({ client, bucket, prefix }, method, { at, after, unchanged_since, remove_newer }, signal) {
+  const query = { 'weedd-rewind': '', prefix, at, after, 'unchanged-since': unchanged_since, 'remove-newer': remove_newer };
+  /** @type {any} */
+  const { xml } = await (signal ? client.until(signal) : client).send(method, { bucket }, { query });
+  const changeOf = (/** @type {any} */ c) => ({
+    key: decodeURIComponent(c.text('Key')), action: c.text('Action'), size: Number(c.text('Size') ?? 0), error: c.text('Error'), modified: c.text('Modified'),
+  });
+  const next = xml.text('Next') && decodeURIComponent(xml.text('Next'));
+  return { now: xml.text('Now'), examined: Number(xml.text('Examined')), changes: xml.all('Change').map(changeOf), next };
+}
 
 /**
- * walk does all steps, and returns what they have found, and the gateway's time at the first.
+ * walk does all steps, and returns what they have found, and the first step. The size of a group is that of its copies.
  * @param {Folder} folder
  * @param {string} method
- * @param {Record<string, unknown>} query
+ * @param {Query} query
  * @param {HTMLElement} progress
  * @param {AbortSignal} signal
  */
 async function walk(folder, method, query, progress, signal) {
-  const tally = new Tally(), stoppable = { ...folder, client: folder.client.until(signal) };
-  let began, after, examined = 0;
+  const tally = new Tally();
+  let first, after, examined = 0, isFromEarlierBucket = false;
   do {
-    const xml = await step(stoppable, method, { ...query, after });
-    for (const change of xml.all('Change')) {
-      const note = change.text('Error') ?? (change.text('Modified') && `of ${time(new Date(change.text('Modified')), true)}`);
-      tally.add(change.text('Action'), decodeURIComponent(change.text('Key')), Number(change.text('Size') ?? 0), note);
+    /** @type {Step} */
+    const done = await step(folder, method, { ...query, after }, signal);
+    for (const change of done.changes ?? []) {
+      const note = change.error ?? (change.modified && `of ${time(new Date(change.modified), true)}`);
+      tally.add(change.action, change.key, change.from_trash ? 0 : change.size ?? 0, note);
+      isFromEarlierBucket ||= change.from_earlier_bucket === true;
     }
-    began ??= xml.text('Now');
-    after = xml.text('Next') && decodeURIComponent(xml.text('Next'));
-    examined += Number(xml.text('Examined'));
+    first ??= done;
+    after = done.next;
+    examined += done.examined;
     progress.textContent = `${count(examined, 'version')} examined…`;
   } while (after);
-  return { groups: tally.groups, began };
+  return { groups: tally.groups, first, isFromEarlierBucket };
+}
+
+/** @param {Trash} trash */
+function earlierBucketWarning({ owner, public_by }) {
+  const ownership = owner ? `belongs to key ${visible(owner)}` : 'has no owner', access = public_by ? `public by its ${public_by}` : 'not public';
+  return warning(`These objects are from a deleted bucket of the same name. The present one ${ownership}, and is ${access}.`);
 }
 
 /**
@@ -75,14 +108,20 @@ const nameOf = ({ bucket, prefix }) => visible(`${bucket}/${prefix}`);
 export function rewind(folder) {
   const local = time(new Date(now()), true).replace(' ', 'T'), progress = progressLine();
   const at = el('input', { type: 'datetime-local', step: 1, required: true, value: time(new Date(now() - 3600e3)).replace(' ', 'T'), max: local });
+  const usesTrash = checkbox();
+  usesTrash.checked = may.operate;
+  const withToken = async () => await askForToken() && rewind(folder);
+  const trash = may.operate ? option('Use the trash too', usesTrash, 'It has what was deleted or overwritten in the last days, also without versioning.')
+    : el('p', { class: 'soft' }, 'A key rewinds from the bucket’s versions. Only the admin’s token can use the trash too. ',
+      may.giveToken && button('Enter the token…', withToken, { class: 'link' }));
   return ask({
     title: `Rewind ${nameOf(folder)}`, action: 'Preview', isDangerous: false,
     body: [
-      el('p', {}, 'This brings the folder back as it was, with all below it. It only adds versions and delete markers, so it can be undone.'),
-      field('As it was at', at, `In your time zone, ${Intl.DateTimeFormat().resolvedOptions().timeZone}. Choose a time before the damage began.`), progress,
+      el('p', {}, 'This brings the folder back as it was, with all below it. It can be undone.'),
+      field('As it was at', at, `In your time zone, ${Intl.DateTimeFormat().resolvedOptions().timeZone}. Choose a time before the damage began.`), trash, progress,
     ],
     // Without a fraction the time covers its whole second, and so the versions that the page shows with that time.
-    run: (/** @type {AbortSignal} */ signal) => preview(folder, new Date(at.value).toISOString().replace('.000', ''), progress, signal),
+    run: (/** @type {AbortSignal} */ signal) => preview({ ...folder, usesTrash: usesTrash.checked }, new Date(at.value).toISOString().replace('.000', ''), progress, signal),
   });
 }
 
@@ -94,7 +133,7 @@ export function rewind(folder) {
  * @param {AbortSignal} signal
  */
 async function preview(folder, at, searching, signal) {
-  const { groups, began } = await walk(folder, 'GET', { at }, searching, signal);
+  const { groups, first, isFromEarlierBucket } = await walk(folder, 'GET', { at }, searching, signal);
   const removeNewer = checkbox(), progress = progressLine(), undoing = soft('');
   const size = [...groups].reduce((sum, [kind, group]) => kind === 'newer' ? sum : sum + group.size, 0);
   let before = '';
@@ -103,7 +142,7 @@ async function preview(folder, at, searching, signal) {
   async function run(stop) {
     before ||= await endOfSecond(folder, at); // a second attempt must not hide the first one from the undoing
     undoing.textContent = undoAdvice(before); // in case it fails or is cancelled half way
-    const query = { at, 'unchanged-since': began, 'remove-newer': removeNewer.checked || undefined };
+    const query = { at, unchanged_since: first.now, remove_newer: removeNewer.checked || undefined };
     const done = await walk(folder, 'POST', query, progress, stop).finally(folder.onChange);
     outcome(folder, done.groups, before);
   }
@@ -113,6 +152,8 @@ async function preview(folder, at, searching, signal) {
     body: [
       el('p', {}, groups.size ? 'This differs from ' : 'The folder is as it was at ', el('b', {}, time(new Date(at), true)), groups.size ? ':' : '.'),
       el('div', {}, showGroups(groups, ['replace', 'undelete', 'remove', 'stays-deleted', 'failed'], 0)),
+      first.trash?.incomplete && warning('This may be incomplete. The trash does not have all that was deleted or overwritten since then.'),
+      isFromEarlierBucket && earlierBucketWarning(first.trash ?? {}),
       size > 0 && soft(`The new versions take ${bytes(size)}.`),
       groups.has('newer') && el('div', { class: 'trial stack' }, showGroups(groups, ['newer'], 0),
         option('Delete these too', removeNewer, 'They were added later, or their version of that time has expired. They stay unless you say so.')),
@@ -127,7 +168,7 @@ async function preview(folder, at, searching, signal) {
  * @param {string} at
  */
 async function endOfSecond(folder, at) {
-  const present = (await step(folder, 'GET', { at })).text('Now');
+  const present = (await step(folder, 'GET', { at })).now;
   await new Promise(resolve => setTimeout(resolve, 1000 - new Date(present).getMilliseconds()));
   return present;
 }

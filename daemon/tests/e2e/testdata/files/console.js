@@ -36,6 +36,11 @@ async function audit(view, ...sizes) {
   else if (sizes.length && !setup.firefox) await tab.audit(view, ...sizes);
 }
 
+async function chooseTime(time) {
+  const local = await tab.page.evaluate(millis => new Date(millis - new Date(millis).getTimezoneOffset() * 60000).toISOString().slice(0, 19), Number(time));
+  await tab.input(/^As it was at/).fill(local.replace(/:00$/, '')); // the browser leaves out zero seconds
+}
+
 // download presses a button, and returns the browser's download once that has begun.
 async function download(button) {
   const begun = new Promise(resolve => {
@@ -132,9 +137,9 @@ const otherSteps = {
     await tab.go(`#/${bucket}/sync/`);
     await tab.lists(markup, 'kept');
     await tab.button('Rewind').click();
-    const local = await tab.page.evaluate(millis => new Date(millis - new Date(millis).getTimezoneOffset() * 60000).toISOString().slice(0, 19), Number(good));
-    await tab.input(/^As it was at/).fill(local.replace(/:00$/, '')); // the browser leaves out zero seconds
+    await chooseTime(good);
     await audit('rewind');
+    await tab.input(/^Use the trash too/).uncheck();
     await tab.button('Preview').click();
     await tab.shows(/older version: 1 object.*kept.*brought back: 1 object.*lost/s, 'dialog');
     await tab.page.getByText('Without a version that old: 1 object').click();
@@ -153,6 +158,22 @@ const otherSteps = {
     await tab.confirm('Close');
     await tab.lists(markup, 'kept');
     assert.equal((await s3('GET', `/${bucket}/sync/kept`)).text, 'bad');
+  },
+
+  async 'rewind from the trash, after the deletion of a version'() {
+    const { headers } = await put('erased/only', 'good').then(() => s3('HEAD', `/${bucket}/erased/only`)), good = new Date(headers['last-modified']);
+    await tab.until(async () => new Date((await s3('HEAD', `/${bucket}`)).headers.date) - good >= 2000, true);
+    await s3('DELETE', `/${bucket}/erased/only`, { query: { versionId: headers['x-amz-version-id'] } });
+    await tab.go(`#/${bucket}/erased/`);
+    await tab.button('Rewind').click();
+    await chooseTime(good);
+    await tab.button('Preview').click();
+    await tab.shows(/brought back: 1 object.*only/s, 'dialog');
+    await tab.button('Rewind').click();
+    await tab.shows('The folder is rewound', 'dialog');
+    await tab.confirm('Close');
+    await tab.lists('only');
+    assert.equal((await s3('GET', `/${bucket}/erased/only`)).text, 'good');
   },
 
   async 'a form drops nothing of a policy, and undoes nobody’s change'() {
