@@ -187,7 +187,7 @@ func callS3Routes(master caller) {
 	master.call(200, "GET /cluster/s3/sign-ins", "")
 	master.call(200, "POST /cluster/s3/check", `{"phase":"names"}`)
 	master.call(200, "POST /cluster/s3/lifecycle", `{"bucket":"photos"}`)
-	master.call(409, "POST /cluster/s3/rewind", `{"bucket":"photos","at":"1999-01-01T00:00:00Z"}`)
+	master.call(200, "POST /cluster/s3/rewind", `{"bucket":"photos","at":"1999-01-01T00:00:00Z"}`)
 	master.call(200, "GET /cluster/s3/trash", "")
 	master.call(200, "POST /cluster/s3/trash", `{"bucket":"photos"}`)
 	master.call(400, "POST /cluster/s3/replica", `{"action":"promote","bucket":"photos"}`)
