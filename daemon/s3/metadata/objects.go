@@ -106,6 +106,9 @@ func updateObject(w *writer, a *access, c *UpdateObject) (Result, error) {
 		if firstContent(w.reader, o) != c.IfContent {
 			return Result{}, s3error.New(s3error.ConditionalRequestConflict, "The object was replaced during the copy. Try again.")
 		}
+		if w.state.Trash.IsOn() { // or this copy would hide the object from a rewind, and from the brake
+			o.Written = o.written()
+		}
 		o.Meta, o.Modified, o.Owner = *c.Meta, w.state.Now, a.ownerOfNew()
 	}
 	if c.Tags != nil {

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"strconv"
@@ -176,7 +177,8 @@ type objectHead struct {
 
 	Customer customerkey.Stamp // of its content; for an object in parts only its check
 
-	Origin uint64 // the TrashRef.Serial of the row from which its bytes first came back; else 0
+	Origin  uint64    // the TrashRef.Serial of the row from which its bytes first came back; else 0
+	Written time.Time // Modified before its first copy onto itself; only set in a store with a trash
 }
 
 // objectTail is the rest of an object's row. Exactly one of Content and Upload is set, except
@@ -234,6 +236,9 @@ type garbageRow struct {
 
 // isUpload reports whether the id in the row's key is that of an upload. Otherwise it is that of a content.
 func (g garbageRow) isUpload() bool { return g.Parts != 0 }
+
+// written returns since when the version has had its bytes.
+func (h *objectHead) written() time.Time { return cmp.Or(h.Written, h.Modified) }
 
 func (h *objectHead) etag() string {
 	switch {

@@ -112,7 +112,7 @@ func (w *writer) countChange(b *bucket, was, is *object) {
 		t.Burst = Burst{Began: now}
 	}
 	t.Burst.Last = now
-	if now.Sub(was.Modified) >= olderDataAge {
+	if now.Sub(was.written()) >= olderDataAge {
 		t.countLost(was.Size, w.remover)
 	}
 }

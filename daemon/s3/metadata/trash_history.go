@@ -133,7 +133,7 @@ func (p *pastReader) history(key string) History {
 		if v.Origin != 0 && (v.row == nil || v.row.hasBytes()) {
 			holders[v.Origin] = v
 		}
-		if !v.Modified.After(p.at) && (then.object == nil || then.rank().below(v.rank())) {
+		if !v.written().After(p.at) && (then.object == nil || then.rank().below(v.rank())) {
 			then = v
 		}
 	}
@@ -167,12 +167,12 @@ func (p *pastReader) examineVersions(key string, latest *object, examine func(ke
 		return
 	}
 	examine(kept{object: latest})
-	if !latest.Modified.After(p.at) || p.bucket.Versioning == Unversioned {
+	if !latest.written().After(p.at) || p.bucket.Versioning == Unversioned {
 		return
 	}
 	for o := range p.olderVersions(p.bucket.ID, key, latest.rank()) {
 		examine(kept{object: o})
-		if !o.Modified.After(p.at) {
+		if !o.written().After(p.at) {
 			return
 		}
 	}

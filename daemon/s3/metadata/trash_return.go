@@ -56,7 +56,8 @@ func returnVersion(w *writer, a *access, item Return) error {
 	}
 	o := w.takeFromTrash(t)
 	o.Modified, o.Owner, o.SourceID = w.state.Now, a.ownerOfNew(), "" // with its old date, a wrong rule would take it again at once
-	o.Rank, o.HasID, o.Replaced = rank{}, false, time.Time{}
+	o.Rank, o.HasID = rank{}, false
+	o.Written, o.Replaced = time.Time{}, time.Time{}
 	o.objectHead = s.newVersion(o.objectHead)
 	o.Meta.Lock = b.Lock.withDefault(Lock{}, w.state.Now)
 	o.Meta.ACL = b.brief().ReturningACL(o.Meta.ACL)

@@ -359,3 +359,15 @@ func TestTheRowOfABlobSaysWhetherItIsTrash(t *testing.T) {
 	}
 	equal(t, inTrash, []bool{true, true, false, true})
 }
+
+func TestACopyOntoItselfHidesNoObjectFromARewind(t *testing.T) {
+	l := newTrashLab(t)
+	l.must(l.put("a", l.content(10)))
+	good := l.now
+	l.pass(trashWeek)
+	l.must(l.inPhotos(metadata.Command{UpdateObject: &metadata.UpdateObject{Key: "a", Meta: &metadata.Meta{}, IfContent: l.object("a").Parts[0].Content}}))
+	equal(t, l.histories(good)[0].Past, metadata.PastAsNow)
+	l.must(l.delete("a"))
+	equal(t, l.histories(good)[0].Past, metadata.PastInTrash)
+	equal(t, l.ask(metadata.Query{Trashes: &metadata.Page{}}).Trashes[0].Today.Lost, metadata.Amount{Objects: 1, Bytes: 10})
+}

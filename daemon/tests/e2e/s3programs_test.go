@@ -45,6 +45,7 @@ var s3Programs = []s3Program{
 	{"Bun", "Bun", "command -v bun", withBucket("bun", javaScriptIn(bun, "bun.mjs"))},
 	{"rclone", "rclone", "command -v rclone", scriptIn("rclone.sh")},
 	{"restic", "restic", "command -v restic", scriptIn("restic.sh")},
+	{"the trash", "restic and rclone", "command -v restic && command -v rclone", withWeedd(scriptIn("trash.sh"))},
 	{"s3cmd", "s3cmd", "command -v s3cmd", scriptIn("s3cmd.sh")},
 	{"mc", "MinIO's mc and curl", "mc --version | grep -i minio && command -v curl", withReceiver(scriptIn("mc.sh"))}, // Midnight Commander has the same name
 	{"a key of the client", "aws, rclone and MinIO's mc", threeClientsInstalled, scriptIn("customer-key.sh")},
@@ -64,8 +65,17 @@ func scriptIn(name string) func(*testing.T, *s3Cluster) string {
 func withAdminKey(script func(*testing.T, *s3Cluster) string) func(*testing.T, *s3Cluster) string {
 	return func(t *testing.T, c *s3Cluster) string {
 		example := strings.ReplaceAll(printed(t, "guide/ACCESS.md", "## An admin key", "sh"), "localhost", c.nodes[0].addr)
-		return fmt.Sprintf("weedd() { %q \"$@\" --master %s; }\n", c.nodes[0].binary, c.nodes[0].master()) + example + script(t, c)
+		return c.weeddFunction() + example + script(t, c)
 	}
+}
+
+// withWeedd lets a script run weedd as an admin.
+func withWeedd(script func(*testing.T, *s3Cluster) string) func(*testing.T, *s3Cluster) string {
+	return func(t *testing.T, c *s3Cluster) string { return c.weeddFunction() + script(t, c) }
+}
+
+func (c *s3Cluster) weeddFunction() string {
+	return fmt.Sprintf("weedd() { %q \"$@\" --master %s; }\n", c.nodes[0].binary, c.nodes[0].master())
 }
 
 // bun runs a script with Bun. Its client of S3 ignores no_proxy, and would send even requests for the nodes to the proxy.
