@@ -52,6 +52,7 @@ func createBucket(w *writer, who rights.Principal, name string, c *CreateBucket)
 		put(w, idKey(settingsTable, b.ID), settingsRow{Tags: c.Tags})
 	}
 	setOwner(w, b, owner)
+	w.beginTrash(name)
 	w.state.Buckets++
 	return Result{Bucket: b.ID}, nil
 }

@@ -328,9 +328,10 @@ type Result struct {
 	DroppedUntil  Sequencer // likewise; "" once it has seen the whole backlog
 
 	More    bool   // of FinishImport, AbortImport, ReleaseTrash and EmptyTrash: the step must be sent again
-	NextKey string // for Import.FromKey and EmptyTrash.FromKey
+	NextKey string // for Import.FromKey and EmptyTrash.AfterKey
 
 	Released TrashUsage // of ReleaseTrash and EmptyTrash
+	NextRef  TrashRef   // for EmptyTrash.After
 }
 
 // Deleted says what became of one key of a DeleteObjects.

@@ -36,6 +36,9 @@ func restoreInto(s *stack, c *RestoreObject) (Result, error) {
 	if want.Version == "" { // it has no place of its own, and becomes the latest
 		head = s.newVersion(head)
 	}
+	if replaced != nil && b.Versioning == Unversioned && w.keepsTrash(b) { // a rewind must find what was here until now
+		head.Written = w.state.Now
+	}
 	if b.Import.IsOpen() {
 		head.SourceID = want.SourceID
 	}

@@ -178,7 +178,7 @@ type objectHead struct {
 	Customer customerkey.Stamp // of its content; for an object in parts only its check
 
 	Origin  uint64    // the TrashRef.Serial of the row from which its bytes first came back; else 0
-	Written time.Time // Modified before its first copy onto itself; only set in a store with a trash
+	Written time.Time // set in a store with a trash, if a copy onto itself or a restore has given it another Modified
 }
 
 // objectTail is the rest of an object's row. Exactly one of Content and Upload is set, except

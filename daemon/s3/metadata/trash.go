@@ -48,7 +48,7 @@ type BucketTrash struct {
 	Usage          TrashUsage
 	Oldest, Newest time.Time // no row was removed outside this span; both are zero without rows
 	CompleteAfter  time.Time // it has all that was removed later, while it was on
-	FormerOwner    string    // of the bucket of this name that was deleted last
+	FormerOwner    string    // of the last deleted bucket of this name that had trash
 
 	Today, Yesterday DayOfLosses
 	Burst            Burst // the latest
@@ -184,13 +184,25 @@ func (w *writer) saveTrashes() {
 	}
 }
 
+// beginTrash notes that a bucket is created. Nothing tells whether an earlier one of its name had trash that is all released.
+func (w *writer) beginTrash(name string) {
+	if !w.state.Trash.IsOn() {
+		return
+	}
+	if t := w.trashOf(name); t.Usage.Rows == 0 {
+		t.missesUpTo(w.state.Now)
+	}
+}
+
 // leaveTrash notes that a bucket is deleted. Its trash stays.
 func (w *writer) leaveTrash(b *bucket) {
 	if w.trashes[b.name] == nil && !w.has(textKey(bucketTrashTable, b.name)) {
 		return
 	}
 	t := w.trashOf(b.name)
-	t.FormerOwner = b.Owner
+	if !t.Newest.Before(b.Created) { // else it has only taken the name
+		t.FormerOwner = b.Owner
+	}
 	if b.NoTrash { // the next bucket of this name has a trash again
 		t.missesUpTo(w.state.Now)
 	}

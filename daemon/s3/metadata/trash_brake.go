@@ -20,7 +20,7 @@ func (a *Amount) add(size int64) {
 	a.Bytes += size
 }
 
-// DayOfLosses counts the changes of a bucket's current objects on one day, by UTC. A rewind does not count.
+// DayOfLosses counts the changes of a bucket's current objects on one day, by UTC. An admin's rewind does not count.
 type DayOfLosses struct {
 	Day     time.Time // its beginning; zero if nothing was counted
 	Before  Usage     // of the bucket, at the first change of that day
@@ -99,7 +99,8 @@ func (t *BucketTrash) answerBrake(now time.Time) {
 // countChange counts that a key's current object has changed from was to is. Each is nil if there is none.
 func (w *writer) countChange(b *bucket, was, is *object) {
 	isSame := was == is || was != nil && is != nil && was.etag() == is.etag()
-	if isSame || w.rewinds || !w.keepsTrash(b) {
+	isAdminsRewind := w.rewinds && w.who.Admin // a key could hide its deletions in a rewind
+	if isSame || isAdminsRewind || !w.keepsTrash(b) {
 		return
 	}
 	t, now := w.trashOf(b.name), w.state.Now
@@ -112,7 +113,7 @@ func (w *writer) countChange(b *bucket, was, is *object) {
 		t.Burst = Burst{Began: now}
 	}
 	t.Burst.Last = now
-	if now.Sub(was.written()) >= olderDataAge {
+	if age := max(now.Sub(was.Modified), now.Sub(was.written())); age >= olderDataAge {
 		t.countLost(was.Size, w.remover)
 	}
 }

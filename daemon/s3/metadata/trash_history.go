@@ -179,14 +179,19 @@ func (p *pastReader) examineVersions(key string, latest *object, examine func(ke
 }
 
 // examineTrash passes on the key's rows that were removed after the time. It ends at one that was its key's only
-// version, since all later ones were written after that, unless a later one has taken its bytes.
+// version, since all later ones were written after that. But it goes on while a later row may have taken that one's bytes.
 func (p *pastReader) examineTrash(key string, examine func(kept)) {
-	name, seeksHolder := p.bucket.name, false
+	name := p.bucket.name
+	unheld := map[uint64]bool{} // the origins of rows without bytes
 	for row, value := range p.between(p.firstRemovedLater(key), prefixEnd(trashOfKey(name, key))) {
 		t := p.decodeTrashed(name, row, value)
 		examine(kept{t.object(), t})
-		seeksHolder = seeksHolder || t.HasReturned
-		if t.WasOnly && !seeksHolder {
+		if t.HasReturned {
+			unheld[t.Head.Origin] = true
+		} else {
+			delete(unheld, t.Head.Origin)
+		}
+		if t.WasOnly && len(unheld) == 0 {
 			return
 		}
 	}
@@ -214,8 +219,9 @@ func (p *pastReader) pastOf(then kept, latest *object) Past {
 	return PastInTrash
 }
 
-// pastWithoutVersion judges a key of which no version is known that existed at the time. The key was deleted if it had one
-// before, and no later one can be missing. A version that a rewind has brought needs only the former, so that it can be undone.
+// pastWithoutVersion judges a key of which no version is known that existed at the time. If the trash has an earlier one, the
+// key was deleted by then. An incomplete trash cannot tell that, since it may lack the version that came next. But a rewind
+// must be undoable in such a trash too, so a key that one has brought back counts as deleted.
 func (p *pastReader) pastWithoutVersion(key string, latest *object) Past {
 	if hasReturned := latest != nil && latest.Origin != 0; !p.isComplete && !hasReturned {
 		return PastUnknown

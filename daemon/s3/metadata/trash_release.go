@@ -16,7 +16,7 @@ const MaxReleases = 500
 // Result.More that the command must be sent again, for the rest.
 type ReleaseTrash struct {
 	Of TrashKind
-	// It ends once it has released both so many bytes, and so many bytes of rows. ExpiredTrash ignores them.
+	// It releases at least so many bytes, and so many bytes of rows, if there are. ExpiredTrash ignores both.
 	Bytes, RowBytes int64
 }
 
@@ -31,11 +31,8 @@ const (
 )
 
 // EmptyTrash makes garbage of a bucket's trash, or of a part of it, whatever its brake says. Result.More
-// says that the command must be sent again, with Result.NextKey as FromKey.
-type EmptyTrash struct {
-	TrashScope
-	FromKey string
-}
+// says that the command must be sent again, for the page after Result.NextKey and Result.NextRef.
+type EmptyTrash = TrashPage
 
 // TrashScope selects keys of a bucket.
 type TrashScope struct {
@@ -43,25 +40,25 @@ type TrashScope struct {
 	Exact  bool // Prefix is the key of one object
 }
 
-// rows returns the span of the scope's rows in the trash of a bucket, from an object key on.
-func (s TrashScope) rows(bucket, fromKey string) (lower, upper []byte) {
-	lower = trashPrefix(bucket, max(s.Prefix, fromKey))
-	if s.Exact {
-		return lower, prefixEnd(trashOfKey(bucket, s.Prefix))
+// rows returns the span in the trash of a bucket that begins with the page, and ends with its scope.
+func (p *TrashPage) rows(bucket string) (lower, upper []byte) {
+	lower = trashPrefix(bucket, p.Prefix)
+	upper = prefixEnd(lower)
+	if p.AfterKey != "" && p.AfterKey >= p.Prefix {
+		lower = successor(trashKey(bucket, p.AfterKey, p.After))
 	}
-	return lower, prefixEnd(trashPrefix(bucket, s.Prefix))
+	if p.Exact {
+		upper = prefixEnd(trashOfKey(bucket, p.Prefix))
+	}
+	return lower, upper
 }
 
 // releaseTrash decides again which rows are due, and which the brake keeps. So the command of a leader that has
 // an old view of the trash takes nothing too early (rule N29).
 func releaseTrash(w *writer, c *Command) (result Result, _ error) {
 	want, now := c.ChangeTrash.Release, w.state.Now
-	switch {
-	case want.Of != ExpiredTrash:
-	case w.state.isRecovered(): // the recovery may have lost a brake, or a longer Trash.For
-		return Result{}, s3error.New(s3error.InvalidBucketState, "The trash does not expire after a recovery, until weedd s3 check --sweep.")
-	case c.TimeInDoubt:
-		return Result{}, s3error.New(s3error.ServiceUnavailable, "The trash does not expire while the masters' clocks disagree.")
+	if err := checkExpiry(w, c); err != nil && want.Of == ExpiredTrash {
+		return Result{}, err
 	}
 	of := w.trashOf(c.Bucket.Name)
 	isWanted := func(removed time.Time) bool {
@@ -74,12 +71,12 @@ func releaseTrash(w *writer, c *Command) (result Result, _ error) {
 		}
 		return !isEnough
 	}
-	rows, edge := oldestTrash(w.reader, of), &of.Oldest
+	rows, scanStart := oldestTrash(w.reader, of), &of.Oldest
 	if want.Of == AnyTrash {
-		rows, edge = newestTrash(w.reader, of), &of.Newest
+		rows, scanStart = newestTrash(w.reader, of), &of.Newest
 	}
 	for t := range rows {
-		*edge = t.ref.Removed // the next scan begins here, after the tombstones
+		*scanStart = t.ref.Removed // so the next scan crosses no tombstones
 		if !isWanted(t.ref.Removed) {
 			break
 		}
@@ -89,6 +86,17 @@ func releaseTrash(w *writer, c *Command) (result Result, _ error) {
 		result.Released.Add(w.release(t))
 	}
 	return result, nil
+}
+
+// checkExpiry returns why the age of trash cannot be trusted now.
+func checkExpiry(w *writer, c *Command) error {
+	switch {
+	case w.state.isRecovered(): // the recovery may have lost a brake, or a longer Trash.For
+		return s3error.New(s3error.InvalidBucketState, "The trash does not expire after a recovery, until weedd s3 check --sweep.")
+	case c.TimeInDoubt:
+		return s3error.New(s3error.ServiceUnavailable, "The trash does not expire while the masters' clocks disagree.")
+	}
+	return nil
 }
 
 // oldestTrash yields the rows of a bucket's trash, the oldest first.
@@ -130,12 +138,12 @@ func (r *reader) orderedTrash(bucket string, row, value []byte) *trashed {
 // emptyTrash releases a page of the rows in a scope. That answers the brake's warning, and for a whole bucket lifts the brake.
 func emptyTrash(w *writer, bucket string, c *EmptyTrash) (result Result) {
 	of := w.trashOf(bucket)
-	for row, value := range w.between(c.rows(bucket, c.FromKey)) {
-		t := w.decodeTrashed(bucket, row, value)
-		if result.Released.Rows == MaxReleases {
-			result.More, result.NextKey = true, t.key
+	for row, value := range w.between(c.rows(bucket)) {
+		if result.More = result.Released.Rows == MaxReleases; result.More {
 			return result
 		}
+		t := w.decodeTrashed(bucket, row, value)
+		result.NextKey, result.NextRef = t.key, t.ref
 		result.Released.Add(w.release(t))
 	}
 	isWhole := c.TrashScope == TrashScope{}
@@ -182,11 +190,7 @@ type TrashedVersion struct {
 }
 
 func listTrash(r *reader, bucket string, q *TrashPage) (a Answer) {
-	lower, upper := q.rows(bucket, "")
-	if q.AfterKey != "" && q.AfterKey >= q.Prefix {
-		lower = successor(trashKey(bucket, q.AfterKey, q.After))
-	}
-	for row, value := range r.between(lower, upper) {
+	for row, value := range r.between(q.rows(bucket)) {
 		if a.More = len(a.Trashed) == MaxPage; a.More {
 			break
 		}

@@ -283,7 +283,7 @@ func TestLargeTrashGoesInPages(t *testing.T) {
 	}
 	first := l.must(releasing(metadata.AnyTrash, 1<<40))
 	second := l.must(changeTrash(metadata.ChangeTrash{Empty: &metadata.EmptyTrash{}}))
-	third := l.must(changeTrash(metadata.ChangeTrash{Empty: &metadata.EmptyTrash{FromKey: second.NextKey}}))
+	third := l.must(changeTrash(metadata.ChangeTrash{Empty: &metadata.EmptyTrash{AfterKey: second.NextKey, After: second.NextRef}}))
 	equal(t, []bool{first.More, second.More, third.More}, []bool{true, true, false})
 	equal(t, []int64{first.Released.Rows, second.Released.Rows, third.Released.Rows}, []int64{metadata.MaxReleases, metadata.MaxReleases, 1})
 }
@@ -369,5 +369,28 @@ func TestACopyOntoItselfHidesNoObjectFromARewind(t *testing.T) {
 	equal(t, l.histories(good)[0].Past, metadata.PastAsNow)
 	l.must(l.delete("a"))
 	equal(t, l.histories(good)[0].Past, metadata.PastInTrash)
+	equal(t, l.ask(metadata.Query{Trashes: &metadata.Page{}}).Trashes[0].Today.Lost, metadata.Amount{Objects: 1, Bytes: 10})
+}
+
+func TestARewindUndoesARestoreThatOverwrote(t *testing.T) {
+	l := newTrashLab(t)
+	l.must(l.put("a", l.content(10)))
+	l.pass(time.Hour)
+	restored := &metadata.RestoreObject{Object: metadata.Object{Key: "a", Size: 7, Modified: l.now.Add(-time.Minute)}, Content: l.content(7)}
+	good := l.now
+	l.pass(time.Hour)
+	l.must(metadata.Command{Caller: admin, Bucket: photos, RestoreObject: restored})
+	l.must(l.returning(l.histories(good)[0]))
+	equal(t, l.object("a").Size, 10)
+}
+
+func TestTheBrakeCountsTheRewindOfAKey(t *testing.T) {
+	l := newTrashLab(t)
+	l.must(l.put("a", l.content(10)))
+	l.must(adminUpdate(metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)}))
+	l.pass(trashWeek)
+	hiding := l.delete("a")
+	hiding.UndoableTo = l.now.Add(-1)
+	l.must(hiding)
 	equal(t, l.ask(metadata.Query{Trashes: &metadata.Page{}}).Trashes[0].Today.Lost, metadata.Amount{Objects: 1, Bytes: 10})
 }

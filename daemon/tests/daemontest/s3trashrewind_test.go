@@ -133,16 +133,17 @@ func TestADeletedBucketIsRewoundButNotByWhoeverTakesItsName(t *testing.T) {
 				t.Errorf("%s %s: %d %s %v", method, target, status, body, err)
 			}
 		}
+		time.Sleep(time.Second)
 		ask("PUT", "/photos", http.StatusOK)
 		ask("GET", "/photos?weedd-rewind&at="+h.goodTime, http.StatusConflict)
 		h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
 		ask("POST", "/photos?weedd-rewind&at="+h.goodTime, http.StatusOK)
 		ask("GET", "/photos?versions", http.StatusOK)
-		h.run(0, h.rewindLine(), "from a deleted bucket of the same name; the present one belongs to key stranger, and is not public")
+		h.run(1, h.rewindLine()+" --apply", "check who would get", "from a deleted bucket of the same name; the present one belongs to key stranger, and is not public")
 		ask("DELETE", "/photos", http.StatusNoContent)
 
 		said := h.run(1, h.rewindLine()+" --apply", "must be created first", "its settings do not come back")
-		h.run(0, strings.Replace(printedBucketAdd.FindStringSubmatch(said)[1], "stranger", "app", 1))
+		h.run(0, printedBucketAdd.FindStringSubmatch(said)[1])
 		h.run(0, lastRewind(t, said), "changed 3 keys")
 		h.wantObjects(h.good)
 	})

@@ -113,11 +113,12 @@ func (s server) walkTrash(ctx context.Context, walk TrashWalk) (step TrashStep, 
 	if err != nil || !a.Summary.Trash.IsChosen { // a store that never had a trash keeps its option to downgrade
 		return step, err
 	}
-	bucket, scope := metadata.BucketRef{Name: walk.Bucket}, metadata.TrashScope{Prefix: walk.Prefix, Exact: walk.Exact}
+	bucket := metadata.BucketRef{Name: walk.Bucket}
+	page := metadata.TrashPage{TrashScope: metadata.TrashScope{Prefix: walk.Prefix, Exact: walk.Exact}, AfterKey: from.Key, After: from.Ref}
 	if walk.Empty {
-		return s.emptyTrashPage(ctx, bucket, metadata.EmptyTrash{TrashScope: scope, FromKey: from.Key})
+		return s.emptyTrashPage(ctx, bucket, page)
 	}
-	return s.listTrashPage(ctx, bucket, metadata.TrashPage{TrashScope: scope, AfterKey: from.Key, After: from.Ref})
+	return s.listTrashPage(ctx, bucket, page)
 }
 
 func (s server) emptyTrashPage(ctx context.Context, bucket metadata.BucketRef, page metadata.EmptyTrash) (TrashStep, error) {
@@ -125,7 +126,7 @@ func (s server) emptyTrashPage(ctx context.Context, bucket metadata.BucketRef, p
 	result, err := s.store.Do(ctx, c)
 	step := TrashStep{Objects: result.Released.Objects, Bytes: result.Released.Bytes}
 	if result.More {
-		step.Next = positional.Append(nil, &trashPlace{Key: result.NextKey})
+		step.Next = positional.Append(nil, &trashPlace{result.NextKey, result.NextRef})
 	}
 	return step, err
 }

@@ -77,6 +77,7 @@ type rewindResult struct {
 
 	fromEarlierBucket bool
 	create            string // the command that creates the bucket, if it was deleted
+	refusal           error  // of checkRecipient
 }
 
 // rewoundKeys are the keys that have one action.
@@ -101,10 +102,20 @@ func (o *rewindOptions) run(cmd *cobra.Command, url string) error {
 	if err := o.print(cmd, result, result.text()); err != nil {
 		return err
 	}
-	if o.apply && result.create != "" {
+	return cmp.Or(result.refusal, result.failure())
+}
+
+// checkRecipient returns why --apply may not bring the objects of a deleted bucket back yet. Anybody may have taken its
+// name, so the admin must have seen a preview, whose command has --unchanged-since.
+func (o *rewindOptions) checkRecipient(preview *rewindResult) error {
+	switch {
+	case !o.apply:
+	case preview.create != "":
 		return errors.New("nothing was changed, because the bucket must be created first")
+	case preview.fromEarlierBucket && o.since == "":
+		return errors.New("nothing was changed; check who would get these objects, and then run the command above")
 	}
-	return result.failure()
+	return nil
 }
 
 // parseFolder reads an operand that names a bucket, a prefix or an object.
@@ -153,7 +164,8 @@ func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects
 	if preview.room, err = s3import.MeasureRoom(cmd.Context(), c, preview.Bytes); err != nil {
 		return nil, err
 	}
-	if !o.apply || preview.checkRoom() != nil || trash.NoBucket {
+	preview.refusal = o.checkRecipient(preview)
+	if !o.apply || preview.checkRoom() != nil || preview.refusal != nil {
 		return preview, nil
 	}
 	undo := o.commandLine(cmd, objects.Rewind{Bucket: ask.Bucket, Prefix: ask.Prefix, At: preview.first.Now})
@@ -202,6 +214,9 @@ func (o *rewindOptions) walk(cmd *cobra.Command, c *admin.Cluster, ask objects.R
 
 func (r *rewindResult) add(step objects.RewindStep, limit int) {
 	r.Examined += step.Examined
+	if r.Trash != nil && step.Trash != nil && step.Trash.Incomplete { // a release may come between two steps
+		r.Trash.Incomplete = true
+	}
 	for _, change := range step.Changes {
 		keys := r.Actions[change.Action]
 		keys.Count++

@@ -3,6 +3,7 @@ package objects
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -134,7 +135,8 @@ func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep
 	if quota.Bytes > 0 {
 		step.FreeBytes = new(max(quota.Bytes-usage.Bytes, 0))
 	}
-	if w.Apply && w.trash != nil && step.Next == "" {
+	hasFailed := func(c RewindChange) bool { return c.Action == Failed }
+	if isDone := w.Apply && step.Next == "" && !slices.ContainsFunc(step.Changes, hasFailed); isDone && w.trash != nil && w.trash.Warns {
 		return step, w.answerBrake()
 	}
 	return step, r.Context().Err()

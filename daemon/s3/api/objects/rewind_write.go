@@ -108,7 +108,7 @@ func (w *rewinder) sendBatch(command metadata.Command, batch []*RewindChange) {
 	}
 }
 
-// answerBrake ends the warning of the bucket's brake, and keeps what the rewind has undone from raising one.
+// answerBrake ends the warning of the bucket's brake.
 func (w *rewinder) answerBrake() error {
 	_, err := w.do(w.r, exactBucket(w.bucket), metadata.Command{ChangeTrash: &metadata.ChangeTrash{AnswerBrake: &struct{}{}}})
 	return err

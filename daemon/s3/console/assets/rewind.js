@@ -66,7 +66,7 @@ async function stepWithKey({ client, bucket, prefix }, method, { at, after, unch
  */
 async function walk(folder, method, query, progress, signal) {
   const tally = new Tally();
-  let first, after, examined = 0, isFromEarlierBucket = false;
+  let first, after, examined = 0, isFromEarlierBucket = false, isIncomplete = false;
   do {
     /** @type {Step} */
     const done = await step(folder, method, { ...query, after }, signal);
@@ -76,12 +76,15 @@ async function walk(folder, method, query, progress, signal) {
       isFromEarlierBucket ||= change.from_earlier_bucket === true;
     }
     first ??= done;
+    isIncomplete ||= done.trash?.incomplete === true;
     after = done.next;
     examined += done.examined;
     progress.textContent = `${count(examined, 'version')} examined…`;
   } while (after);
-  return { groups: tally.groups, first, isFromEarlierBucket };
+  return { groups: tally.groups, first, isFromEarlierBucket, isIncomplete };
 }
+
+const incompleteWarning = () => warning('This may be incomplete. The trash does not have all that was deleted or overwritten since then.');
 
 /** @param {Trash} trash */
 function earlierBucketWarning({ owner, public_by }) {
@@ -133,7 +136,7 @@ export function rewind(folder) {
  * @param {AbortSignal} signal
  */
 async function preview(folder, at, searching, signal) {
-  const { groups, first, isFromEarlierBucket } = await walk(folder, 'GET', { at }, searching, signal);
+  const { groups, first, isFromEarlierBucket, isIncomplete } = await walk(folder, 'GET', { at }, searching, signal);
   const removeNewer = checkbox(), progress = progressLine(), undoing = soft('');
   const size = [...groups].reduce((sum, [kind, group]) => kind === 'newer' ? sum : sum + group.size, 0);
   let before = '';
@@ -144,7 +147,7 @@ async function preview(folder, at, searching, signal) {
     undoing.textContent = undoAdvice(before); // in case it fails or is cancelled half way
     const query = { at, unchanged_since: first.now, remove_newer: removeNewer.checked || undefined };
     const done = await walk(folder, 'POST', query, progress, stop).finally(folder.onChange);
-    outcome(folder, done.groups, before);
+    outcome(folder, done.groups, before, done.isIncomplete);
   }
 
   ask({
@@ -152,7 +155,7 @@ async function preview(folder, at, searching, signal) {
     body: [
       el('p', {}, groups.size ? 'This differs from ' : 'The folder is as it was at ', el('b', {}, time(new Date(at), true)), groups.size ? ':' : '.'),
       el('div', {}, showGroups(groups, ['replace', 'undelete', 'remove', 'stays-deleted', 'failed'], 0)),
-      first.trash?.incomplete && warning('This may be incomplete. The trash does not have all that was deleted or overwritten since then.'),
+      isIncomplete && incompleteWarning(),
       isFromEarlierBucket && earlierBucketWarning(first.trash ?? {}),
       size > 0 && soft(`The new versions take ${bytes(size)}.`),
       groups.has('newer') && el('div', { class: 'trial stack' }, showGroups(groups, ['newer'], 0),
@@ -177,8 +180,9 @@ async function endOfSecond(folder, at) {
  * @param {Folder} folder
  * @param {Tally['groups']} groups
  * @param {string} before is the time that undoes the rewind
+ * @param {boolean} isIncomplete
  */
-function outcome(folder, groups, before) {
+function outcome(folder, groups, before, isIncomplete) {
   const failed = groups.get('failed')?.count, progress = progressLine();
   const undo = () => ask({
     title: 'Undo the rewind', action: 'Preview', isDangerous: false,
@@ -189,6 +193,7 @@ function outcome(folder, groups, before) {
     title: failed ? 'The folder is partly rewound' : 'The folder is rewound', action: '', isDangerous: false, run: null,
     body: [
       failed && warning(`${number(failed)} could not be changed. Remove the cause, and rewind to the same time again.`), el('div', {}, showGroups(groups, Object.keys(actions), 1)),
+      isIncomplete && incompleteWarning(),
       el('p', { class: 'soft' }, undoAdvice(before), ' ', button('Undo now…', undo, { class: 'link' })),
     ],
   });

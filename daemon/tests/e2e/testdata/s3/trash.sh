@@ -13,7 +13,8 @@ rclone rmdir store:accident
 weedd s3 trash | grep '^accident .* the bucket was deleted'
 
 rclone mkdir store:accident
-weedd s3 rewind s3://accident --at "$good" --apply | grep 'copied 0 B'
+weedd s3 rewind s3://accident --at "$good" | tee preview
+eval "$(tail -1 preview | sed 's/ --master [^ ]*//')" | grep 'copied 0 B'
 at "$TWO" check --read-data
 at "$TWO" restore latest --target back
 diff -r "$TREE" "back/$TREE"
