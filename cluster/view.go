@@ -85,6 +85,8 @@ type ViewSpace struct {
 	// DataShards and ParityShards are set if new data goes into such shards by itself. Usable counts with that.
 	DataShards   int `json:"data_shards,omitempty"`
 	ParityShards int `json:"parity_shards,omitempty"`
+	// Trash is the part that the trash of S3 has in this space.
+	Trash TrashSpace `json:"trash,omitzero"`
 }
 
 // OnDisks returns how much of the disks so many bytes of new data take in the end.

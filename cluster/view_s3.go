@@ -127,6 +127,9 @@ func (s *ViewS3) Stored() string {
 	if c.Uploads > 0 || c.Usage.Rest.OldVersions > 0 || slices.ContainsFunc(c.Usage.Listed, hasOldVersions) {
 		size += " with old versions and unfinished uploads"
 	}
+	if c.Trash.Objects > 0 {
+		size += "; " + Bytes(c.Trash.Bytes) + " in the trash"
+	}
 	return fmt.Sprintf("%d in %s, %s; %s of deleted data not yet freed", c.Objects, volume.Count(c.Buckets, "bucket"), size, Bytes(c.GarbageBytes))
 }
 

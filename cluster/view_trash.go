@@ -1,6 +1,12 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
+
+// TrashVersion is the protocol version that introduced the trash.
+const TrashVersion = 7
 
 // S3Trash describes the deleted and replaced objects that a rewind can bring back.
 type S3Trash struct {
@@ -8,6 +14,35 @@ type S3Trash struct {
 	Objects  int64 `json:"objects"`
 	Bytes    int64 `json:"bytes"`
 	RowBytes int64 `json:"row_bytes"` // about what it takes in the metadata of each master
+	// BrakedBytes are those of the buckets whose trash stays longer, after an accident.
+	BrakedBytes int64 `json:"braked_bytes,omitempty"`
+	// Held says that a backup would keep the bytes of whatever is released.
+	Held bool `json:"held,omitempty"`
+	// IsSuggested is set for a week in a store that has never had the choice of a trash.
+	IsSuggested bool `json:"suggested,omitempty"`
+
+	Accidents int64        `json:"accidents,omitempty"` // that no admin has answered
+	Largest   []S3Accident `json:"largest,omitempty"`   // of these
+}
+
+// S3Accident is the loss of most of a bucket's older data.
+type S3Accident struct {
+	Bucket      string    `json:"bucket"`
+	Began       time.Time `json:"began"`
+	By          string    `json:"by"` // in words, as in `key app`
+	LostObjects int64     `json:"lost_objects"`
+	LostBytes   int64     `json:"lost_bytes"`
+	OfObjects   int64     `json:"of_objects"`
+	OfBytes     int64     `json:"of_bytes"`
+	KeptUntil   time.Time `json:"kept_until"`
+}
+
+// TrashSpace says how much of the trash should give way. It counts bytes of objects.
+type TrashSpace struct {
+	// Excess is what must go so that a tenth of the store is free, and rebuilds have room.
+	Excess int64 `json:"excess,omitempty"`
+	// ForUploads is one step, while uploads lack room that only the trash can give.
+	ForUploads int64 `json:"for_uploads,omitempty"`
 }
 
 // WantedTrash returns the longest trash that a master's configuration asks for, in seconds, and whether any asks.

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 
+	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/daemon/config"
 	"weedd/daemon/masterrole"
@@ -56,6 +57,16 @@ func (d *Daemon) startCollector() {
 // collectBlobs deletes the garbage of S3 until ctx ends. It runs while this master leads the metadata.
 func (d *Daemon) collectBlobs(ctx context.Context, storeID string) {
 	d.master.blobs.Run(ctx, collector.Store{Metadata: d.master.store, Volumes: d.reservedVolumes(storeID)})
+}
+
+// trashOf returns the trash of a store, and what says when it must give way.
+func (d *Daemon) trashOf(storeID string) collector.Trash {
+	return collector.Trash{
+		Metadata: d.master.store, LacksOpenVolume: d.collectionOf(storeID).LacksOpenVolume, RowLimit: d.master.metadata.TrashRowLimit,
+		View: func(ctx context.Context) (cluster.View, error) {
+			return d.master.Master().Summary(ctx, cluster.ViewQuery{})
+		},
+	}
 }
 
 // reservedVolumes returns the collection of a store.

@@ -41,7 +41,7 @@ func PointOf(v *cluster.View) Point {
 	p := Point{Usable: v.Space.Usable, Bytes: all.Bytes - all.Garbage, Objects: int64(files.Files - files.Deleted)}
 	if v.S3 != nil && v.S3.Contents != nil {
 		p.Objects += v.S3.Contents.Objects
-		p.Bytes -= v.S3.Contents.GarbageBytes // the usable space has them before the volumes know of it
+		p.Bytes -= v.S3.Contents.GarbageBytes + v.S3.Contents.Trash.Bytes // the usable space has them before the volumes know of it
 	}
 	p.Bytes = max(p.Bytes, 0)
 	if !hasUsualSpace(v) {

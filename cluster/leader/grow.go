@@ -257,6 +257,7 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	}
 	if err != nil {
 		refusal := t.freeSlotsFor(view, req, err)
+		t.noteLackOfRoom(req, refusal)
 		return nil, t.room.explain(view, req, refusal, time.Now()) // volume.ErrRoomComing, if waiting may help
 	}
 	return ids, nil

@@ -76,6 +76,7 @@ func noRoomProblem(uploads string, causes []fullCause) cluster.ViewProblem {
 type fullCause struct {
 	at      placement.Location
 	passing bool // room is coming by itself
+	byTrash bool // it is, but only once an upload needs it
 	what    string
 	advice  string
 }
@@ -140,9 +141,13 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 	case compactable > 0:
 		c.what = fmt.Sprintf("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(compactable))
 		c.passing, c.advice = true, "wait"
-	case objects.GarbageBytes > 0 && objects.GarbageHeld:
+	case t.canTrashGiveWay(&objects) && !hasMuchBlockedGarbage(s):
+		c.what = fmt.Sprintf("room is coming: the trash of S3 has %s, and gives way to uploads",
+			cluster.Bytes(objects.Trash.Bytes))
+		c.passing, c.byTrash, c.advice = true, true, "wait"
+	case objects.GarbageBytes > 0 && objects.GarbageHeld, objects.Trash.Held:
 		c.what = fmt.Sprintf("a backup is running, and holds %s of deleted and replaced objects",
-			cluster.Bytes(objects.GarbageBytes))
+			cluster.Bytes(objects.GarbageBytes+objects.Trash.Bytes))
 		c.advice = "wait until the backup has ended, or add a disk or a volume server"
 	case len(s.Garbage) > 0: // none of it can be compacted
 		c.what, c.advice = describeStuckGarbage(s)
@@ -157,7 +162,7 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 		c.passing, c.advice = true, "wait"
 	case !compacts && !othersTakeMuch: // shards may have some garbage that only a rewrite by hand would free
 		c.what = "automatic compaction is off, so deleted data keeps its room"
-		c.advice = deleteAdvice + "; then " + t.adviseCompactionByHand(objects.Buckets > 0)
+		c.advice = deleteAdvice + emptyTrashAdvice(objects.Trash) + "; then " + t.adviseCompactionByHand(objects.Buckets > 0)
 	case !othersTakeMuch:
 		c.what = "there is too little deleted data for a compaction to help"
 		c.advice = deleteAdvice + "; or add a disk or a volume server"

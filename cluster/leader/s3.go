@@ -60,6 +60,8 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	problems = append(problems, metadataHostProblems(v)...)
 	problems = append(problems, targetProblems(s.Targets)...)
 	if s.Contents != nil {
+		problems = append(problems, accidentProblems(s.Contents.Trash)...)
+		problems = append(problems, trashChoiceProblems(v)...)
 		problems = append(problems, s3ContentsProblems(v)...)
 		problems = append(problems, encryptionProblems(s.NamesState)...)
 		problems = append(problems, quotaProblems(s.Contents.Usage)...)

@@ -53,6 +53,25 @@ var s3Cases = []problemCase{
 	{is: "garbage-overdue", when: "on a full branch", says: "free a few MiB", cause: withS3(func(s *cluster.ViewS3) {
 		s.Contents.GarbageOverdueSeconds, s.Contents.Undeletable = 7*3600, "volume 7: append: no space left"
 	})},
+	{is: "mass-deletion", says: "key app has deleted or replaced 900 of its 1000 objects", command: "weedd s3 rewind s3://logs --at 2029-12-31T23:59:59.999999999Z",
+		cause: endedByCommand(func(s *cluster.ViewS3) {
+			began := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+			s.Contents.Trash.Accidents, s.Contents.Trash.Largest = 1, []cluster.S3Accident{{Bucket: "logs", Began: began, By: "key app", LostObjects: 900, OfObjects: 1000}}
+		})},
+	{is: "trash-suggested", says: `set s3.trash_for = "7d"`, cause: withS3(func(s *cluster.ViewS3) { s.Contents.Trash.IsSuggested = true })},
+	{is: "trash-disputed", says: "keeps one of 7d: m1:9333 has no setting, m2:9333 asks for none", cause: withS3(func(s *cluster.ViewS3) {
+		s.Contents.Trash.Seconds, s.Members[1].SetsTrash = 7*86400, true
+	})},
+	{is: "trash-waits", says: "S3 has no trash while master m2:9333 has a release before 0.7.0", cause: func(t *testing.T) (*lab, func()) {
+		l, s := newLab(t, "a"), wholeS3()
+		s.Members[0].SetsTrash, s.Members[0].TrashSeconds = true, 86400
+		l.setS3(s)
+		upgraded := l.view().Masters
+		mixed := slices.Clone(upgraded)
+		mixed[1].Version = cluster.TrashVersion - 1
+		l.setMasters(mixed...)
+		return l, func() { l.setMasters(upgraded...); l.setS3(wholeS3()) }
+	}},
 	{is: "import-unfinished", says: "bucket logs is being imported from https://minio:9000, and is read-only until that is finished; weedd s3 bucket list shows all 2", cause: withS3(beingImported)},
 	{is: "access-key-expires", says: "an access key of key app is in use, and expires at 2030-01-31 00:00 UTC; 2 such", cause: withS3(func(s *cluster.ViewS3) {
 		s.Contents.Expiring = cluster.S3Expiring{Count: 2, Key: "app", At: time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)}

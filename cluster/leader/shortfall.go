@@ -34,18 +34,19 @@ func (t *term) fillShortfalls(
 		observed = t.topo.View(cat, now)
 	}
 	const allDirs = ""
+	givesWay := t.trashForRebuilds(v)
 	for i, n := range v.Nodes {
-		v.Nodes[i].Shortfall = placement.Shortfall(observed, n.ID, allDirs)
+		v.Nodes[i].Shortfall = max(placement.Shortfall(observed, n.ID, allDirs)-givesWay, 0)
 	}
 	add := func(lost ...cluster.NodeID) {
-		worst = append(worst, shortfall{lost, placement.NotRebuilt(observed, lost...)})
+		worst = append(worst, shortfall{lost, placement.NotRebuilt(observed, lost...) - givesWay})
 	}
 	byShortfall := func(a, b cluster.ViewNode) int { return cmp.Compare(a.Shortfall, b.Shortfall) }
 	if n := slices.MaxFunc(v.Nodes, byShortfall); n.Shortfall > 0 {
 		add(n.ID)
 	}
 	if v.Disks.SurvivesTwo {
-		if pair := worstPair(v.Nodes, observed); pair != nil {
+		if pair := worstPair(v.Nodes, observed, givesWay); pair != nil {
 			add(pair...)
 		}
 	}
@@ -54,10 +55,10 @@ func (t *term) fillShortfalls(
 
 // worstPair returns the two disks whose loss would leave the most data without room; nil if all data would fit. Each
 // pair takes a pass over all volumes, so only the pairs with the largest disk are tried. Its loss takes away the most
-// data and room.
-func worstPair(nodes []cluster.ViewNode, observed placement.View) (worst []cluster.NodeID) {
+// data and room. spare is room that the disks would gain.
+func worstPair(nodes []cluster.ViewNode, observed placement.View, spare int64) (worst []cluster.NodeID) {
 	bySize := func(a, b cluster.ViewNode) int { return cmp.Compare(sizeOfDisks(a), sizeOfDisks(b)) }
-	largest, mostBytes := slices.MaxFunc(nodes, bySize), int64(0)
+	largest, mostBytes := slices.MaxFunc(nodes, bySize), spare
 	for _, n := range nodes {
 		if n.ID == largest.ID {
 			continue

@@ -23,6 +23,7 @@ type spaceState struct {
 	mu       sync.Mutex
 	rule     placement.GarbageRule
 	prospect placement.Prospect
+	lackedAt time.Time // when an upload last found no room
 }
 
 // surveySpace renews the rule for when garbage is due, and then the forecast of what compactions and shards will free.
@@ -112,20 +113,27 @@ func (t *term) deletedObjects(s3 *cluster.ViewS3) (objects *cluster.S3Contents, 
 }
 
 // addDeletedObjects adds the room of deleted S3 objects to v.Space, provided that their blobs can be removed on demand.
-// The volumes still count those blobs as live data, so v.Space does not include that room yet.
+// Those are the garbage and the trash. The volumes still count their blobs as live data, so v.Space does not include
+// that room yet.
 func (t *term) addDeletedObjects(v *cluster.View) {
 	objects, areRemovable := t.deletedObjects(v.S3)
-	if !areRemovable {
+	if objects == nil {
 		return
 	}
-	hasNoBlobs := func(g cluster.ViewGroup) bool { return g.Spec.Collection != volume.ReservedCollection(v.S3.Store) }
-	s3Volumes := summary.Total(slices.DeleteFunc(slices.Clone(v.Summary.Groups), hasNoBlobs))
+	s3Volumes := sumOfS3(v)
 	if s3Volumes.Degraded > 0 { // a volume that lacks a copy is not compacted
 		return
 	}
+	var deletedBytes int64
+	if areRemovable {
+		deletedBytes += objects.GarbageBytes
+	}
+	if t.canTrashGiveWay(objects) {
+		deletedBytes += objects.Trash.Bytes
+	}
 	// The metadata may still count blobs that the volumes already report as garbage. They must not count twice.
 	liveWithoutObject := max(s3Volumes.Bytes-s3Volumes.Garbage-objects.Bytes, 0)
-	toDelete := min(objects.GarbageBytes, liveWithoutObject)
+	toDelete := min(deletedBytes, liveWithoutObject)
 	deletedShare := float64(toDelete) / float64(max(s3Volumes.Bytes, 1))
 	freedBytes := int64(deletedShare * float64(s3Volumes.Disk)) // on the disks, with all copies and shards
 	v.Space.Freeable += freedBytes
@@ -138,6 +146,12 @@ func (t *term) addDeletedObjects(v *cluster.View) {
 	} else {
 		v.Space.Usable += freedBytes / int64(v.Space.Copies)
 	}
+}
+
+// sumOfS3 adds up the volumes that hold the objects of S3. v.S3 must not be nil.
+func sumOfS3(v *cluster.View) cluster.ViewGroup {
+	hasNoBlobs := func(g cluster.ViewGroup) bool { return g.Spec.Collection != volume.ReservedCollection(v.S3.Store) }
+	return summary.Total(slices.DeleteFunc(slices.Clone(v.Summary.Groups), hasNoBlobs))
 }
 
 // mainSpec returns the spec for which the status reckons space and survival. That is the spec of S3 while the store
@@ -154,25 +168,32 @@ func (t *term) mainSpec(cat *catalog.Catalog, v *cluster.View, usual volume.Plac
 // nearlyFullProblems warns when nine tenths of what uploads can fill are taken. A node that is down, and a faulty
 // disk, have problems of their own.
 func nearlyFullProblems(v *cluster.View) []cluster.ViewProblem {
+	taken := storedOnDisks(v) - v.Space.Freeable // what compactions can free does not count
+	// With nine tenths taken, the last tenth is a ninth of that.
+	if !knowsAllDisks(v) || v.Space.OnDisks(v.Space.Usable) >= taken/9 {
+		return nil
+	}
+	p := warnProblem(nearlyFull, "the store is nearly full: uploads will be refused after about %s more",
+		cluster.Bytes(v.Space.Usable))
+	return []cluster.ViewProblem{withFirstStep(p, deleteAdvice+"; or add a disk")}
+}
+
+func storedOnDisks(v *cluster.View) (bytes int64) {
+	for _, dir := range v.Summary.Dirs {
+		bytes += dir.Disk
+	}
+	return bytes
+}
+
+// knowsAllDisks reports whether no fault lowers the usable space.
+func knowsAllDisks(v *cluster.View) bool {
 	isUnsizedOrFaulty := func(d volume.DiskReport) bool { return d.AllB == 0 || d.Trouble() != "" && !d.Full }
 	isInDoubt := func(n cluster.ViewNode) bool {
 		return !n.Alive || n.Unheard() || slices.ContainsFunc(n.Disks, isUnsizedOrFaulty)
 	}
 	isGone := func(n cluster.ViewNode) bool { return !n.Alive && isDrained(v, n.ID) }
 	nodes := slices.DeleteFunc(slices.Clone(v.Nodes), isGone)
-	taken := -v.Space.Freeable // what compactions can free does not count
-	for _, dir := range v.Summary.Dirs {
-		taken += dir.Disk
-	}
-	if slices.ContainsFunc(nodes, isInDoubt) || len(nodes) < v.Space.Copies {
-		return nil
-	}
-	if v.Space.OnDisks(v.Space.Usable) >= taken/9 { // with nine tenths taken, the last tenth is a ninth of that
-		return nil
-	}
-	p := warnProblem(nearlyFull, "the store is nearly full: uploads will be refused after about %s more",
-		cluster.Bytes(v.Space.Usable))
-	return []cluster.ViewProblem{withFirstStep(p, deleteAdvice+"; or add a disk")}
+	return !slices.ContainsFunc(nodes, isInDoubt) && len(nodes) >= v.Space.Copies
 }
 
 // fullSoonProblems warns about a month before the store is full. If a surge, the much faster growth of the last week,

@@ -98,6 +98,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 	main := mainSpec.Placement
 	drainOf := func(id volume.NodeID) volume.DrainOrder { return topology.Draining(cat, id) }
 	v.Space = t.space.sum(v.Nodes, mainSpec, drainOf)
+	withoutDeleted := v.Space
 	t.addDeletedObjects(&v)
 	worstLosses := t.fillShortfalls(&v, observed, cat, now)
 
@@ -105,6 +106,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
 	adv.causes = t.causesOfFullDisks(observed, &v)
 	stalledCopying, stuckConversions := t.fillWork(&adv)
+	v.Space.Trash = t.claimsOnTrash(&adv, withoutDeleted, now)
 	v.Backup = t.opt.Backup()
 	v.Backup.LostKey = lostKeyOfBackup(v.Backup, v.S3)
 

@@ -45,6 +45,21 @@ func NotRebuilt(v View, nodes ...volume.NodeID) int64 {
 	return withoutRoom + withoutNode
 }
 
+// RepairShortfall returns how many bytes of room the rebuilds lack, once the nodes that are down count as lost.
+func RepairShortfall(v View) int64 {
+	var down loss
+	var overdrawn int64 // by the rebuilds that have begun
+	for _, s := range newPlanner(v, Settings{}).all {
+		if !s.Alive {
+			down.nodes = append(down.nodes, s.ID)
+		} else if s.incoming > 0 {
+			overdrawn += max(-s.roomFor(usualDisk([]Node{s.Node}), noUploads), 0)
+		}
+	}
+	withoutRoom, _ := shortfall(v, down)
+	return withoutRoom + overdrawn
+}
+
 // A loss is of whole nodes, or with dir of that directory of one node.
 type loss struct {
 	nodes []volume.NodeID

@@ -168,6 +168,17 @@ func unexpired(holds []hold, now time.Time) []hold {
 	return slices.DeleteFunc(holds, func(h hold) bool { return !now.Before(h.Expires) })
 }
 
+// heldSince returns Summary.HeldSince, which older masters cannot decode.
+func (s *state) heldSince() time.Time {
+	if len(s.Holds) == 0 || !s.Trash.IsChosen {
+		return time.Time{}
+	}
+	return slices.MinFunc(s.Holds, func(a, b hold) int { return a.Began.Compare(b.Began) }).Began
+}
+
+// HoldsAll reports whether a hold would keep the bytes of a whole trash, if they were released.
+func (s *Summary) HoldsAll(t BucketTrash) bool { return s.Holds > 0 && !t.Oldest.Before(s.HeldSince) }
+
 // keeps reports whether a hold keeps what became garbage at a time.
 func (s *state) keeps(since time.Time) bool {
 	return slices.ContainsFunc(s.Holds, func(h hold) bool { return !since.Before(h.Began) })

@@ -218,7 +218,8 @@ type Summary struct {
 	Targets       int64 // without watches
 	TargetSecrets int64 // how many of them have one
 
-	Trash Trash
+	Trash     Trash
+	HeldSince time.Time // when the oldest hold began; zero without one, and until Trash.IsChosen
 }
 
 // IsRecovered reports whether the metadata was recovered or has lost entries, and the operator has not yet

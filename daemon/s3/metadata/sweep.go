@@ -46,7 +46,7 @@ func (s *state) summary() *Summary {
 		Garbage: s.Garbage.Contents, GarbageBytes: s.Garbage.Bytes, OldestGarbage: s.Garbage.Oldest,
 		Floor: s.Floor, Spared: s.Spared, Losses: s.Losses, Holds: len(s.Holds),
 		Lifecycles: s.Lifecycle.Buckets, LifecycleChanged: s.Lifecycle.Changed, ActiveKey: s.ActiveKey, KeysInUse: s.KeysInUse,
-		Targets: s.Targets, TargetSecrets: s.TargetSecrets, Trash: s.Trash,
+		Targets: s.Targets, TargetSecrets: s.TargetSecrets, Trash: s.Trash, HeldSince: s.heldSince(),
 	}
 }
 

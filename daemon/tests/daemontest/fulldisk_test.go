@@ -430,14 +430,14 @@ func TestDeletedObjectsCountAsUsableSpaceBeforeTheirBlobsAreRemoved(t *testing.T
 		}
 		a.keep(0)
 		a.c.AwaitView("their bytes are counted for both copies", func(v cluster.View) error {
-			if v.S3.Contents == nil || v.S3.Contents.GarbageBytes != objects*size || v.Space.Freeable < 2*objects*size || v.Space.Freeable > 3*objects*size {
+			if v.S3.Contents == nil || v.S3.Contents.Trash.Bytes != objects*size || v.Space.Freeable < 2*objects*size || v.Space.Freeable > 3*objects*size {
 				return fmt.Errorf("%+v with %+v", v.Space, v.S3.Contents)
 			}
 			return nil
 		})
 		a.c.Nodes[2].Kill()
 		a.c.AwaitView("they do not count while volumes lack a copy", func(v cluster.View) error {
-			if v.S3.Contents == nil || v.S3.Contents.GarbageBytes == 0 || v.Space.Freeable > 0 {
+			if v.S3.Contents == nil || v.S3.Contents.Trash.Bytes == 0 || v.Space.Freeable > 0 {
 				return fmt.Errorf("%+v with %+v", v.Space, v.S3.Contents)
 			}
 			return nil

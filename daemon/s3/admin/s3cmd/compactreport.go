@@ -59,6 +59,9 @@ func describeCompaction(before, after cluster.View, lacksRoom bool) (lines []str
 		objects := after.S3.Contents
 		lines = append(lines, fmt.Sprintf("not freed: %s of deleted and replaced objects: %s", command.FormatBytes(objects.GarbageBytes), whyNotRemoved(objects)))
 	}
+	if after.S3 != nil && after.S3.Contents != nil && after.S3.Contents.Trash.Bytes > 0 {
+		lines = append(lines, fmt.Sprintf("not freed: %s in the trash: weedd s3 trash shows it, and erases it with --empty", command.FormatBytes(after.S3.Contents.Trash.Bytes)))
+	}
 	return lines
 }
 

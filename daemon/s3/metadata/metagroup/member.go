@@ -134,6 +134,12 @@ func (m *Member) SmallestDisk() uint64 {
 	return 0
 }
 
+// RefusesData reports whether this member leads, and refuses new objects because the members' disks are full.
+func (m *Member) RefusesData() bool {
+	t := m.term.Load()
+	return t != nil && t.hosts.spaceError() != nil
+}
+
 // Failed returns a channel that is closed when the member stops by itself, because its disk fails
 // or hangs, or because it cannot apply an entry. Nothing else stops with it (rule N11). The caller
 // closes it, and may open it again.

@@ -73,7 +73,7 @@ func (r *Role) View() *cluster.ViewS3 {
 
 // readContents sums up what the store holds, and its targets, from the leader's rows. It returns nil if they cannot be
 // read; that failure also stops the member.
-func readContents(db *metadb.DB, buckets *surveyor, o Options) (_ *cluster.S3Contents, targets []cluster.S3Target) {
+func readContents(db *metadb.DB, buckets *surveyor, trash *trashMonitor, o Options) (_ *cluster.S3Contents, targets []cluster.S3Target) {
 	rows, err := db.Snapshot()
 	if err != nil {
 		return nil, nil
@@ -86,6 +86,7 @@ func readContents(db *metadb.DB, buckets *surveyor, o Options) (_ *cluster.S3Con
 	c := contentsOf(*answer.Summary, o.Clock.Now(), o.Config.S3.GarbageAfter)
 	c.GarbageHeld = isAllGarbageHeld(rows, answer.Summary)
 	c.Usage = judgeExpected(buckets.usage(rows, answer.Summary.Index), o.Clock.Now())
+	trash.complete(&c, rows, answer.Summary, o.Clock.Now())
 	if endings, _ := metadata.Endings(rows, o.Clock.Now()); len(endings) > 0 {
 		c.Expiring = cluster.S3Expiring{Count: int64(len(endings)), Key: endings[0].Key, At: endings[0].Expires}
 	}

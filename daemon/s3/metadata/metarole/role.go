@@ -5,7 +5,7 @@
 //	runner.go    open the member of one founding, and reopen it after a failure
 //	lead.go      the leader of the metadata opens the store; members.go keeps its members
 //	room.go      limit the feeds to the disks, and get the room of deleted rows back
-//	trash.go     store the choice of a trash, and describe the trash
+//	trash.go     store the choice of a trash; trashview.go describes the trash
 //	gate.go      keep a command out of the log until all masters can decode it
 //	obstacle.go  refuse requests at once that only an operator can help
 //	dirs.go      the directories, one for each founding

@@ -27,6 +27,7 @@ type runner struct {
 	founding metagroup.Founding
 	buckets  surveyor
 
+	trash       trashMonitor
 	member      atomic.Pointer[metagroup.Member]  // nil while it is closed
 	failure     atomic.Pointer[string]            // why it is closed
 	remains     atomic.Pointer[consensus.Remains] // of its damaged directory; nil if not known
@@ -96,6 +97,7 @@ func (r *runner) runMember(ctx context.Context) error {
 	wg.Go(func() { m.Lead(ctx, r.role.termOf(r.founding, m)) })
 	wg.Go(func() { r.role.scrubber.run(ctx, m.DB()) })
 	wg.Go(func() { r.renewCheckpoints(ctx, m) })
+	wg.Go(func() { r.beginSuggestion(m.DB()) })
 	wg.Go(func() { r.compareTerms(ctx, group) })
 	wg.Go(func() {
 		r.role.losses.run(ctx, r.founding.Store)
@@ -179,7 +181,7 @@ func (r *runner) report(ctx context.Context, req reportRequest) (rep report) {
 	rep = report{Founding: r.founding.Number, RaftID: group.RaftID(), Leads: group.Leading(), Follows: group.HeardLeaderWithin(maxLag), Compared: r.hasCompared(),
 		Logged: group.LastPosition(), Applied: m.DB().Index(), Size: m.DB().SizeWithLog(), Full: m.NearlyFull(), Damage: r.role.scrubber.found()}
 	if rep.Leads {
-		rep.Contents, rep.Targets = readContents(m.DB(), &r.buckets, r.role.opts)
+		rep.Contents, rep.Targets = readContents(m.DB(), &r.buckets, &r.trash, r.role.opts)
 	}
 	if rep.Leads && req.Terms {
 		rep.Terms = group.Terms()

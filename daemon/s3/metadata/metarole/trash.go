@@ -86,3 +86,22 @@ func (c trashChooser) choose(ctx context.Context, seconds int64) (*metadata.Comm
 
 // wholeSeconds rounds up, so that only 0 means no trash.
 func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
+
+// The rows of the trash get a sixteenth of the smallest disk of metadata. While full disks stop
+// writes, they keep only so little that its release would hardly help.
+const (
+	trashShare         = 16
+	trashShareWhenFull = 256
+)
+
+// TrashRowLimit returns how many bytes the rows of the trash may take; 0 unless this master leads, and knows the disks.
+func (r *Role) TrashRowLimit() int64 {
+	m := r.member()
+	switch {
+	case m == nil:
+		return 0
+	case m.RefusesData():
+		return int64(m.SmallestDisk() / trashShareWhenFull)
+	}
+	return int64(m.SmallestDisk() / trashShare)
+}

@@ -1,0 +1,179 @@
+package leader
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+const (
+	massDeletion   problemType = "mass-deletion"
+	trashWaits     problemType = "trash-waits"
+	trashDisputed  problemType = "trash-disputed"
+	trashSuggested problemType = "trash-suggested"
+)
+
+const (
+	// trashStepDivisor divides the stored bytes into the steps in which the trash gives way to waiting uploads.
+	trashStepDivisor = 64
+	// lackMemory is how long an upload without room counts as waiting. Its master asks again much sooner.
+	lackMemory = 2 * time.Second
+)
+
+// canTrashGiveWay reports whether there is trash whose release would free room.
+func (t *term) canTrashGiveWay(c *cluster.S3Contents) bool {
+	return c.Trash.Bytes > 0 && !c.Trash.Held && c.Undeletable == "" && c.AheadSeconds <= 0 && t.compactsByItself()
+}
+
+// hasMuchBlockedGarbage reports whether a disk has plenty of garbage that waits for something other than room, such as
+// a node. More garbage would not help then.
+func hasMuchBlockedGarbage(s placement.Shortage) bool {
+	var blocked int64
+	for _, g := range s.Garbage {
+		if g.Lacks == 0 {
+			blocked += g.Bytes
+		}
+	}
+	return blocked > int64(s.Disk.AllB/16)
+}
+
+// noteLackOfRoom notes that an upload has found no room, unless it can do without the volume, or the trash is not in
+// its way. It runs in the round loop.
+func (t *term) noteLackOfRoom(req GrowRequest, refusal error) {
+	isOptional := req.TwoCopies && !req.Insists
+	sharesRoom := t.room.fullDisks > 0 || volume.IsReserved(req.Spec.Collection)
+	if errors.Is(refusal, volume.ErrNoSpace) && !isOptional && sharesRoom {
+		t.space.mu.Lock()
+		defer t.space.mu.Unlock()
+		t.space.lackedAt = time.Now()
+	}
+}
+
+func (s *spaceState) hasWaitingUpload(now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return now.Sub(s.lackedAt) < lackMemory
+}
+
+// claimsOnTrash says how much of the trash should give way. space is that of the disks, without S3's deleted objects.
+func (t *term) claimsOnTrash(adv *adviser, space cluster.ViewSpace, now time.Time) (claims cluster.TrashSpace) {
+	v := adv.view
+	if v.S3 == nil || v.S3.Contents == nil || v.S3.Contents.Trash.Bytes == 0 || !v.KnowsUsableSpace() {
+		return claims
+	}
+	c, s3 := v.S3.Contents, sumOfS3(v)
+	diskPerByte := max(float64(s3.Disk)/float64(max(s3.Bytes, 1)), 1)
+	onDisks := func(bytes int64) int64 { return int64(float64(bytes) * diskPerByte) }
+	var lacking int64
+	switch {
+	case v.Repair.Copies > 0: // only the garbage of whole volumes can be freed
+		lacking = placement.RepairShortfall(adv.observed) - space.Freeable - onDisks(c.GarbageBytes)
+	case knowsAllDisks(v): // free space rises only with compaction, so all garbage counts as free
+		unfreed := max(onDisks(s3.Garbage)-space.Freeable, 0) + onDisks(c.GarbageBytes)
+		free, taken := space.OnDisks(space.Usable)+unfreed, storedOnDisks(v)-space.Freeable-unfreed
+		lacking = (free+taken)/10 - free
+	}
+	claims.Excess = min(max(int64(float64(lacking)/diskPerByte), 0), c.Trash.Bytes)
+
+	isComingAnyway := slices.ContainsFunc(adv.causes, func(c fullCause) bool { return c.passing && !c.byTrash })
+	helps := slices.ContainsFunc(adv.causes, func(c fullCause) bool { return c.byTrash }) ||
+		len(adv.causes) == 0 && t.canTrashGiveWay(c) // the disks lack slots
+	if helps && !isComingAnyway && t.space.hasWaitingUpload(now) {
+		claims.ForUploads = max(s3.Bytes/trashStepDivisor, 1)
+	}
+	return claims
+}
+
+// trashForRebuilds returns the room that the trash would give up on the other disks, if one disk died.
+func (t *term) trashForRebuilds(v *cluster.View) int64 {
+	if v.S3 == nil || v.S3.Contents == nil || !t.canTrashGiveWay(v.S3.Contents) {
+		return 0
+	}
+	trash, s3 := v.S3.Contents.Trash, sumOfS3(v)
+	share := min(float64(trash.Bytes-trash.BrakedBytes)/float64(max(s3.Bytes, 1)), 1)
+	onEachDisk := max(int64(share*float64(s3.Disk)), 0) / int64(max(len(v.Nodes), 1))
+	return onEachDisk * int64(len(v.Nodes)-1)
+}
+
+// emptyTrashAdvice follows the advice to delete, where the trash does not give way by itself.
+func emptyTrashAdvice(trash cluster.S3Trash) string {
+	if trash.Seconds == 0 && trash.Bytes == 0 {
+		return ""
+	}
+	return ", and erase them with weedd s3 trash s3://BUCKET --empty"
+}
+
+// accidentProblems warns of the buckets that have lost most of their older data.
+func accidentProblems(trash cluster.S3Trash) (problems []cluster.ViewProblem) {
+	for _, a := range trash.Largest {
+		bucket := "s3://" + a.Bucket
+		p := warnProblem(massDeletion, "bucket %s has lost most of its older data: since %s, %s has deleted or "+
+			"replaced %d of its %d objects, %s of %s; they stay in the trash until %s, unless uploads need the room",
+			a.Bucket, a.Began.UTC().Format("2006-01-02 15:04 UTC"), a.By, a.LostObjects, a.OfObjects,
+			cluster.Bytes(a.LostBytes), cluster.Bytes(a.OfBytes), a.KeptUntil.UTC().Format(time.DateOnly))
+		p = withFirstStep(withHeadline(p, "a bucket has lost most of its data"),
+			"if that was meant, end this warning with weedd s3 trash %s --empty; "+
+				"if not, stop what has done it, and see what a rewind would bring back", bucket)
+		// A time without a fraction would cover its whole second, and so the first deletions.
+		justBefore := a.Began.Add(-time.Nanosecond).UTC().Format("2006-01-02T15:04:05.000000000Z")
+		problems = append(problems, about(a.Bucket, withCommand(p, "", "weedd s3 rewind", bucket, "--at", justBefore))...)
+	}
+	if more := trash.Accidents - int64(len(problems)); more > 0 {
+		p := warnProblem(massDeletion, "the same has happened to %s", volume.Count(more, "more bucket"))
+		problems = append(problems, withFirstStep(p, "see them with weedd s3 trash"))
+	}
+	return problems
+}
+
+// trashChoiceProblems says why the store has not the trash that the masters ask for, or suggests one.
+func trashChoiceProblems(v *cluster.View) []cluster.ViewProblem {
+	have := v.S3.Contents.Trash
+	wanted, isSet, isAgreed := v.S3.WantedTrash()
+	isOld := func(m cluster.ViewMaster) bool { return m.Version > 0 && m.Version < cluster.TrashVersion }
+	isSilent := func(m cluster.NamesMember) bool { return !m.Alive }
+	var p cluster.ViewProblem
+	switch i := slices.IndexFunc(v.Masters, isOld); {
+	case i >= 0 && (wanted > 0 || have.IsSuggested):
+		p = infoProblem(trashWaits, "S3 has no trash while master %s has a release before %s",
+			v.Masters[i].Address, cluster.FirstRelease(cluster.TrashVersion).Number)
+		p = withFirstStep(p, "upgrade all masters")
+	case i >= 0:
+		return nil
+	case (wanted > 0 || isSet && have.Seconds > 0) && !isAgreed && !slices.ContainsFunc(v.S3.Members, isSilent):
+		p = infoProblem(trashDisputed, "the masters differ on the trash of S3, so the store keeps %s: %s",
+			describeTrash(have.Seconds), describeTrashWishes(v.S3.Members))
+		p = withFirstStep(p, "give all masters the same s3.trash_for, and restart them one at a time")
+	case have.IsSuggested && !isSet:
+		p = infoProblem(trashSuggested, "S3 can now keep deleted objects in a trash, so that a wrong delete can be undone")
+		p = withFirstStep(p, `if you want that, set s3.trash_for = "7d" on all masters, and restart them one at a time; `+
+			"that rules out a downgrade; this note ends within a week")
+	default:
+		return nil
+	}
+	return []cluster.ViewProblem{p}
+}
+
+func describeTrashWishes(members []cluster.NamesMember) string {
+	var wishes []string
+	for _, m := range members {
+		wish := "has no setting"
+		if m.SetsTrash {
+			wish = "asks for " + describeTrash(m.TrashSeconds)
+		}
+		wishes = append(wishes, fmt.Sprint(m.Address, " ", wish))
+	}
+	return strings.Join(wishes, ", ")
+}
+
+func describeTrash(seconds int64) string {
+	if seconds == 0 {
+		return "none"
+	}
+	return "one of " + cluster.Period(seconds)
+}
