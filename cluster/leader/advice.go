@@ -140,11 +140,36 @@ func (a *adviser) adviseOnStuckDrain(p cluster.ViewProblem, d cluster.ViewDrain)
 		p.First, p.Command, p.On = cause.First, cause.Command, cause.On
 		return p
 	}
-	place := volume.ShellQuote(string(d.Node))
+	return withFirstStep(p, "%s; or give up the drain with %s", addSpaceAdvice, undoCommand(d))
+}
+
+// undoCommand returns the command that ends a drain.
+func undoCommand(d cluster.ViewDrain) string {
+	command := "weedd drain --undo " + volume.ShellQuote(string(d.Node))
 	if d.Dir != "" {
-		place += " " + volume.ShellQuote(d.Dir)
+		command += " " + volume.ShellQuote(d.Dir)
 	}
-	return withFirstStep(p, "%s; or give up the drain with weedd drain --undo %s", addSpaceAdvice, place)
+	return command
+}
+
+// adviseOnStuckRepair adds the advice to the problem p of copies that no node can take. A disk that was drained
+// when it died stays drained after its replacement, and may be the room that is missing.
+func (a *adviser) adviseOnStuckRepair(p cluster.ViewProblem) cluster.ViewProblem {
+	for _, d := range a.view.Drains {
+		if d.Work.Copies == 0 && a.coversWorkingDisk(d) {
+			return withFirstStep(p, "%s is drained, and so gets no copies; if it is to be used again, run %s; otherwise %s",
+				strings.TrimSpace(a.url(d.Node)+" "+d.Dir), undoCommand(d), addSpaceAdvice)
+		}
+	}
+	return withFirstStep(p, addSpaceAdvice)
+}
+
+// coversWorkingDisk reports whether a drain keeps copies from a directory that could take them.
+func (a *adviser) coversWorkingDisk(d cluster.ViewDrain) bool {
+	works := func(disk volume.DiskReport) bool { return (d.Dir == "" || disk.Dir == d.Dir) && disk.Trouble() == "" }
+	return slices.ContainsFunc(a.view.Nodes, func(n cluster.ViewNode) bool {
+		return n.ID == d.Node && n.Alive && slices.ContainsFunc(n.Disks, works)
+	})
 }
 
 // blockingProblem reports whether a volume cannot be copied at all, whatever the destination. If so, cause has the

@@ -507,6 +507,15 @@ var volumeCases = []problemCase{
 		l.operate(cluster.Operation{Repair: &cluster.Repair{}})
 		return l, func() { l.start("c") }
 	}},
+	{is: "repair-stuck", when: "beside a drained disk that works", says: "c:8080 /d is drained, and so gets no copies; if it is to be used again, run weedd drain --undo c /d", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b", "c")
+		l.drain("c", "/d")
+		l.within(5*time.Minute, "c is drained", func() bool { return len(l.on("c")) == 0 })
+		l.kill("b")
+		time.Sleep(3 * time.Second)
+		l.operate(cluster.Operation{Repair: &cluster.Repair{}})
+		return l, func() { l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "c", Dir: "/d", Undo: true}}) }
+	}},
 	{is: "repair-stuck", when: "for the room to make shards", says: "c:8080 has no space", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")
 		l.mu.Lock()

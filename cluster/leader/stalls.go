@@ -139,7 +139,7 @@ func (s *stallMonitor) problems(
 	if n, why := s.countReasons(whyRepairBlocked); n > 0 {
 		volumes, lack := volume.Count(n, "volume"), volume.Agree(n, "it lacks", "they lack")
 		p := stuckProblem(repairStuck, "repair: %s cannot get the copies %s; %s", volumes, lack, why)
-		out = append(out, withFirstStep(p, addSpaceAdvice))
+		out = append(out, adv.adviseOnStuckRepair(p))
 	}
 	if n, why := s.countReasons(func(w trackedTask) string { return s.whyStalled(w, now) }); n > 0 {
 		p := errorProblem(copyingStalled, "repairs and drains make no progress with %s; %s", volume.Count(n, "volume"), why)
