@@ -115,6 +115,7 @@ func TestAForkWithinOneTermIsFound(t *testing.T) {
 				t.Skip("a split vote has given the two sides different terms")
 			}
 			second.put(laterPuts)
+			intact.trailing = 100 // the leader's entries may bring on a checkpoint, which must not trim the lost uploads
 			intact.start()
 			must(t, intact.AwaitApplied(t.Context(), second.db.Index()))
 			if !intact.CompareTerms(second.Terms()) {

@@ -2,6 +2,7 @@ package metadb
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -106,6 +107,7 @@ type member struct {
 	network   *network
 	disk      vfs.FS
 	dir, addr string
+	trailing  uint64 // entries that it keeps behind a checkpoint, from its next start on; 0 is 3
 }
 
 func (n *network) newMember(t *testing.T, addr string) *member {
@@ -120,7 +122,7 @@ func (m *member) start() {
 	var err error
 	m.db, m.Group, err = openGroup(m.disk, consensus.Options{
 		Dir: m.dir, Advertise: m.addr, Listener: m.network.listen(m.addr), Dial: m.network.dial, Log: quiet,
-		SnapshotThreshold: 10, TrailingLogs: 3, CheckEvery: time.Hour, CommitEvery: 200 * time.Millisecond,
+		SnapshotThreshold: 10, TrailingLogs: cmp.Or(m.trailing, 3), CheckEvery: time.Hour, CommitEvery: 200 * time.Millisecond,
 	}, UsualCaches)
 	must(m.t, err)
 }
