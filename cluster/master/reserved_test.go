@@ -1,6 +1,7 @@
 package master_test
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"testing"
@@ -77,4 +78,28 @@ func TestKeysOfBlobsAreAboveTheCeilingOfAnHourAgo(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A primary learns that its followers have room again only by refusing an upload.
+func TestAFullStoreTakesATinyBlobAlthoughEveryPrimaryRefusesOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := three()
+		c.OnGrow = func(context.Context, placement.GrowRequest) error { return volume.ErrNoSpace }
+		for range 20 {
+			c.Change(c.Make(reserved.Spec, "a"), func(e *volume.Entry) { e.State = volume.StateFull })
+		}
+		hasRefused := map[volume.ID]bool{}
+		c.OnPut = func(_ context.Context, _ volume.Node, id volume.FileID) error {
+			if hasRefused[id.Volume] {
+				return nil
+			}
+			hasRefused[id.Volume] = true
+			return volume.ErrNoSpace
+		}
+		m := open(t, c, time.Second)
+		if _, _, err := m.Submit(volume.WithReservedAccess(t.Context()), reserved, &needle.Needle{Data: []byte("lock")}); err != nil {
+			t.Error(err)
+		}
+	})
 }

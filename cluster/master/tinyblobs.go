@@ -32,6 +32,11 @@ func (m *Master) storeInClosedVolume(ctx context.Context, req Request, n *needle
 		}
 		a := c.assignment(e, key, req)
 		res, err := m.put(ctx, a, n, m.opt.Attempt)
+		// A primary goes by the room that its followers stated at the last write, which for a closed volume may be long
+		// ago. It asks them anew when it refuses, so only a second refusal counts.
+		if volume.IsAny(err, volume.ErrNoSpace, volume.ErrRoomComing) {
+			res, err = m.put(ctx, a, n, m.opt.Attempt)
+		}
 		if err == nil {
 			return storedFile{a, res}, nil
 		}
