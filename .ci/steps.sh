@@ -1,13 +1,13 @@
 # shellcheck shell=bash
 # How .ci/run and .ci/nightly run the Makefile's targets, and report on them. A table of where the time went comes last, also
-# after a failure.
+# after a failure. The failed tests are named just before it.
 
 # In a container the checkout often belongs to somebody else, and then git, which
 # tells the build its version, refuses to read it.
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=safe.directory GIT_CONFIG_VALUE_0=$PWD
 
 logs=$(mktemp -d)
-trap 'finish || true; table; rm -rf "$logs"' EXIT
+trap 'finish || true; failures; table; rm -rf "$logs"' EXIT
 
 step() { printf '\n=== %s\n' "$*"; }
 
@@ -31,6 +31,35 @@ timed() {
   [ $status -eq 0 ] || name+=" FAILED"
   printf '%6d %6d %6d %6d  %s\n' "$began" "$wall" $((user + system)) $(($(idle) - idle_before)) "$name" >>"$logs/table"
   return $status
+}
+
+# failed_tests prints the failed tests in the output of go test, each with its first two and last two messages: t.Log looks
+# like t.Error. Panics, timeouts with the tests that were running, and data races follow.
+failed_tests() {
+  awk '
+    /^=== (RUN|CONT|NAME) |^ *--- FAIL: / { test = $3; continues = 0 }
+    /^ *--- FAIL: / && !seen[test]++ { failed[++tests] = test }
+    continues { said[test, count[test]] = said[test, count[test]] "\n" $0; continues = 0 }
+    /^ +[a-z0-9_]+\.go:[0-9]+: / && !/: log of / { said[test, ++count[test]] = $0; continues = /:$/ }
+    /^(panic: |fatal error: |WARNING: DATA RACE|FAIL\t|\t\tTest.*s\)$)/ { rest = rest $0 "\n" }
+    END {
+      for (t = 1; t <= tests; t++) {
+        test = failed[t]
+        print "--- FAIL: " test
+        for (i = 1; i <= count[test]; i++) if (i <= 2 || i > count[test] - 2) print said[test, i]
+      }
+      printf "%s", rest
+    }'
+}
+
+# failures repeats what has failed, since the logs of a test's daemons push that far up.
+failures() {
+  local target found
+  [ -e "$logs/table" ] || return 0
+  found=$(sed -n 's/.*  make \(.*\) FAILED$/\1/p' "$logs/table" | while read -r target; do failed_tests <"$logs/$target.log"; done)
+  [ -n "$found" ] || return 0
+  step "what failed"
+  sed -n 1,30p <<<"$found" | cut -c 1-300
 }
 
 table() {
