@@ -188,8 +188,11 @@ func TestAStoreFullOfOpenVolumesFreesItself(t *testing.T) {
 		a.keep(len(a.stored) / 2)
 		a.settledView() // compactions open the volumes again
 		a.add(len(a.stored) / 2)
-		if open := countOpen(a.settledView()); open <= 2*12 {
-			a.t.Fatalf("only %d volumes are open", open)
+		for try := 0; countOpen(a.settledView()) <= 2*12; try++ { // their number is a matter of chance
+			if try == 3 {
+				a.t.Fatal("too few volumes are open")
+			}
+			a.keep(len(a.stored) * 3 / 4)
 		}
 		for _, n := range a.c.Nodes[:a.firstDisk()] {
 			n.Reload(func(cfg *config.Config) { cfg.Master.CodeAfter = time.Hour })
