@@ -97,10 +97,19 @@ func (a *application) expectUsable(when string) {
 func (a *application) expectEstimate(when string, usable, fitted int64) {
 	a.t.Helper()
 	a.t.Logf("%s: %s usable, %s fitted", when, cluster.Bytes(usable), cluster.Bytes(fitted))
-	const twoVolumes = 2 * codingDisk / 16 // limit 21
+	twoVolumes := 2 * float64(a.largestDisk()) / 16 // limit 21; a volume can grow to the limit of its primary's disk
 	if math.Abs(float64(usable-fitted)) > max(0.05*float64(fitted), twoVolumes) {
 		a.t.Errorf("%s, the usable space is off by more than 5 %%, and by more than two volumes", when)
 	}
+}
+
+func (a *application) largestDisk() (bytes uint64) {
+	for _, n := range a.c.AwaitWhole().Nodes {
+		for _, d := range n.Disks {
+			bytes = max(bytes, d.AllB)
+		}
+	}
+	return bytes
 }
 
 // expectRoomForLocks uploads what a backup program does before it prunes a full store.
