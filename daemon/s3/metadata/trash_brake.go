@@ -6,8 +6,11 @@ import "time"
 const (
 	// olderDataAge is how old an object must be for its loss to count. Locks and journals go earlier.
 	olderDataAge = 7 * 24 * time.Hour
-	// burstGap is the longest pause within a burst.
-	burstGap = 10 * time.Minute
+	// A removal keeps its burst open for the object's age divided by agePerGap, and at most for burstGap. So a journal
+	// or a heartbeat, whose objects live for minutes, makes no endless burst.
+	burstGap, agePerGap = 10 * time.Minute, 100
+	// shortestBurst is how long uploads do not end a burst, since an accident may begin with small objects.
+	shortestBurst = time.Minute
 )
 
 // Amount is some current objects.
@@ -25,18 +28,18 @@ type DayOfLosses struct {
 	Day     time.Time // its beginning; zero if nothing was counted
 	Before  Usage     // of the bucket, at the first change of that day
 	Lost    Amount    // older than a week, and deleted, hidden by a delete marker, or overwritten with other bytes
+	Dropped Amount    // younger, and deleted or hidden
 	Added   Amount    // under keys that had no object
-	Largest Burst     // by its loss so far; it may have begun earlier
+	Largest Burst     // by its Deficit; it may have begun earlier
 }
 
-// Burst is a series of deletions and overwrites. It ends with a pause, or once as many bytes were added as it has lost.
+// Burst is a series of deletions and overwrites. It ends with a pause, or once as many bytes were added as it has removed.
 // So a rewind to just before Began brings back the young objects that went first, too.
 type Burst struct {
-	Began, Last time.Time
-	Lost        Amount
-	AddedBytes  int64
+	Began, Ends time.Time // unless it goes on
+	Deficit     int64     // the bytes of any age that it has removed, less those that were added meanwhile
 
-	By   Remover // who has caused more than half of the loss, if anybody has
+	By   Remover // who has removed more than half of its bytes, if anybody has
 	Lead int64   // of By over all others, in bytes
 }
 
@@ -106,15 +109,31 @@ func (w *writer) countChange(b *bucket, was, is *object) {
 	t, now := w.trashOf(b.name), w.state.Now
 	t.turnDay(now, b.Usage)
 	if was == nil {
-		t.countAdded(is.Size)
+		t.countAdded(is.Size, now)
 		return
 	}
-	if now.Sub(t.Burst.Last) > burstGap || now.Before(t.Burst.Last) {
-		t.Burst = Burst{Began: now}
+	age := max(now.Sub(was.Modified), now.Sub(was.written()))
+	t.Burst.extend(was.Size, age, now)
+	t.Burst.vote(w.remover, max(was.Size, 1))
+	if t.Burst.Deficit >= t.Today.Largest.Deficit {
+		t.Today.Largest = t.Burst
 	}
-	t.Burst.Last = now
-	if age := max(now.Sub(was.Modified), now.Sub(was.written())); age >= olderDataAge {
-		t.countLost(was.Size, w.remover)
+	switch {
+	case age >= olderDataAge:
+		t.Today.Lost.add(was.Size)
+	case is == nil:
+		t.Today.Dropped.add(was.Size)
+	}
+}
+
+// extend adds a removal to the burst, or begins the next one with it.
+func (b *Burst) extend(size int64, age time.Duration, now time.Time) {
+	if now.After(b.Ends) || now.Before(b.Began) {
+		*b = Burst{Began: now}
+	}
+	b.Deficit += size
+	if ends := now.Add(min(age/agePerGap, burstGap)); ends.After(b.Ends) {
+		b.Ends = ends
 	}
 }
 
@@ -132,20 +151,11 @@ func (t *BucketTrash) turnDay(now time.Time, usage Usage) {
 	t.Today = DayOfLosses{Day: today, Before: usage}
 }
 
-func (t *BucketTrash) countAdded(size int64) {
+func (t *BucketTrash) countAdded(size int64, now time.Time) {
 	t.Today.Added.add(size)
-	t.Burst.AddedBytes += size
-	if t.Burst.AddedBytes >= t.Burst.Lost.Bytes {
+	t.Burst.Deficit -= size
+	if t.Burst.Deficit <= 0 && now.Sub(t.Burst.Began) >= shortestBurst {
 		t.Burst = Burst{}
-	}
-}
-
-func (t *BucketTrash) countLost(size int64, by Remover) {
-	t.Today.Lost.add(size)
-	t.Burst.Lost.add(size)
-	t.Burst.vote(by, max(size, 1))
-	if t.Burst.Lost.Bytes >= t.Today.Largest.Lost.Bytes {
-		t.Today.Largest = t.Burst
 	}
 }
 

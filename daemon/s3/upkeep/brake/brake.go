@@ -45,9 +45,9 @@ func Decide(t metadata.BucketTrash, now time.Time) *metadata.SetBrake {
 
 // losses adds up days of losses.
 type losses struct {
-	before      metadata.Usage
-	lost, added metadata.Amount
-	days        []metadata.DayOfLosses // the earlier first
+	before               metadata.Usage
+	lost, dropped, added metadata.Amount
+	days                 []metadata.DayOfLosses // the earlier first
 }
 
 func lossesSince(t metadata.BucketTrash, since time.Time) (l losses) {
@@ -59,7 +59,7 @@ func lossesSince(t metadata.BucketTrash, since time.Time) (l losses) {
 			l.before = d.Before
 		}
 		l.days = append(l.days, d)
-		l.lost, l.added = sum(l.lost, d.Lost), sum(l.added, d.Added)
+		l.lost, l.dropped, l.added = sum(l.lost, d.Lost), sum(l.dropped, d.Dropped), sum(l.added, d.Added)
 	}
 	return l
 }
@@ -68,21 +68,32 @@ func sum(a, b metadata.Amount) metadata.Amount {
 	return metadata.Amount{Objects: a.Objects + b.Objects, Bytes: a.Bytes + b.Bytes}
 }
 
-// isAccident reports whether the bucket has lost two thirds more than it has gained. A rename, or a prune after a new
-// full backup, gains what it loses. A bucket's bytes include its old versions, so one with those is also judged by its objects.
+// isAccident reports whether two thirds of the bucket are gone, beyond what it has gained. A rename, or a prune after a
+// new full backup, gains what it loses. Young objects count too, since a backup program keeps much of its bucket young.
+// But a quarter of the bucket must have been older data, which a queue or a journal does not have.
+// A bucket's bytes include its old versions, so one with those is also judged by its objects.
 func (l losses) isAccident() bool {
-	isMost := func(part, whole int64) bool { return 3*part >= 2*whole }
-	lostMostBytes := isMost(l.lost.Bytes-l.added.Bytes, l.before.Bytes) && l.lost.Bytes > 0
-	lostMostObjects := isMost(l.lost.Objects-l.added.Objects, l.before.Objects) && l.lost.Bytes >= 2*l.added.Bytes
+	isMost := func(lost, net, whole int64) bool { return 4*lost >= whole && 3*net >= 2*whole }
+	gone := sum(l.lost, l.dropped)
+	lostMostBytes := isMost(l.lost.Bytes, gone.Bytes-l.added.Bytes, l.before.Bytes) && l.lost.Bytes > 0
+	lostMostObjects := isMost(l.lost.Objects, gone.Objects-l.added.Objects, l.before.Objects) && l.lost.Bytes >= 2*l.added.Bytes
 	return l.lost.Objects >= leastObjects && (lostMostBytes || l.before.OldVersions > 0 && lostMostObjects)
 }
 
-// accident describes the losses by the first burst that is more than an ordinary prune beside the largest.
+// accident describes the losses by the largest burst of the day on which they began. That is the earlier day only if it
+// has lost much, and gained little. An ordinary prune follows a backup.
 func (l losses) accident() metadata.Accident {
 	const ordinaryShare = 10
-	burst := l.days[len(l.days)-1].Largest
-	if first := l.days[0].Largest; first.Lost.Objects > 0 && first.Lost.Bytes >= burst.Lost.Bytes/ordinaryShare {
-		burst = first
+	first, burst := l.days[0], l.days[len(l.days)-1].Largest
+	gone := sum(first.Lost, first.Dropped)
+	hadBegun := first.Lost.Objects > 0 && gone.Bytes >= 3*first.Added.Bytes && first.Largest.Deficit >= burst.Deficit/ordinaryShare
+	if hadBegun || first.Largest.Deficit > burst.Deficit {
+		burst = first.Largest
 	}
-	return metadata.Accident{Began: burst.Began, By: burst.By, Lost: l.lost, Of: metadata.Amount{Objects: l.before.Objects, Bytes: l.before.Bytes}}
+	of := metadata.Amount{Objects: l.before.Objects, Bytes: l.before.Bytes}
+	lost := metadata.Amount{ // without the young objects that have only come and gone
+		Objects: min(l.lost.Objects+max(l.dropped.Objects-l.added.Objects, 0), of.Objects),
+		Bytes:   min(l.lost.Bytes+max(l.dropped.Bytes-l.added.Bytes, 0), of.Bytes),
+	}
+	return metadata.Accident{Began: burst.Began, By: burst.By, Lost: lost, Of: of}
 }
