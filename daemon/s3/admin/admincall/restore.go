@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -129,8 +130,16 @@ func (m *Master) vacate(ctx context.Context, q metadata.Query, _ io.Reader, _ io
 	return replyWith(metadata.Result{}, nil)
 }
 
+// errTrashStays is the refusal of vacate. Only a version in a bucket can get new blobs.
+var errTrashStays = fmt.Errorf("%w: it holds deleted objects that are in the trash, and the restore needs its number. "+
+	"weedd s3 trash lists their buckets. Bring them back with weedd s3 rewind, or erase them for good with "+
+	"weedd s3 trash s3://BUCKET --empty; then repeat the restore", volume.ErrBadRequest)
+
 // moveAll moves each content that has one of these rows in the volume id, unless it is garbage.
 func (m *Master) moveAll(ctx context.Context, rows []metadata.BlobRow, id volume.ID) error {
+	if slices.ContainsFunc(rows, func(row metadata.BlobRow) bool { return row.Blob.ID.Volume == id && row.InTrash }) {
+		return errTrashStays
+	}
 	moves, ctx := errgroup.WithContext(ctx)
 	moves.SetLimit(parallelMoves)
 	begun := map[metadata.ContentID]bool{}

@@ -43,9 +43,9 @@ the backups that may contain them.
 
 Run this command on a master's host, or on a host listed in access.admin.
 
-Exit codes: 0 if no blob is missing, apart from accepted losses; 1 if one is missing, a
-volume had to be skipped, or the sweep was refused; 2 if no master could answer or the
-command line is wrong.`,
+Exit codes: 0 if no blob is missing, apart from accepted losses and the trash; 1 if one is
+missing, a volume had to be skipped, or the sweep was refused; 2 if no master could answer
+or the command line is wrong.`,
 		Example: `  weedd s3 check
   weedd s3 check --json
   weedd s3 check --sweep
@@ -164,6 +164,12 @@ func (r checkResult) text(swept bool) string {
 	row("missing", r.Missing, "needed by an object, but not stored, or damaged"+r.unknownNote())
 	if r.Accepted.Blobs > 0 {
 		row("accepted", r.Accepted, "missing too, but an operator has accepted their loss")
+	}
+	if r.Trash.Blobs > 0 {
+		row("trash", r.Trash, "of replaced and deleted objects that a rewind can bring back")
+	}
+	if r.MissingTrash.Blobs > 0 {
+		row("lost trash", r.MissingTrash, "of the trash, but not stored, or damaged; a rewind brings their objects back unreadable")
 	}
 	row("garbage", r.Garbage, "of replaced and deleted objects; deleted after s3.garbage_after")
 	row("young", r.Young, "of no object yet; orphans after two days at most")

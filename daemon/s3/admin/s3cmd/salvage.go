@@ -24,6 +24,7 @@ import (
 
 // salvageCaveats is in the help, and is printed before each salvage.
 const salvageCaveats = `Deleted, replaced, refused and unfinished uploads may be among these objects.
+So may those of a trash whose metadata is lost, even if it was emptied a short time before.
 An object that was uploaded in parts may be short: nothing shows how many parts it had.
 A version counts as uploaded when this store last wrote it. So after a restore, an import or a
 reseal, an old one may pass for the latest: compare the copies of a name before you drop any.

@@ -55,6 +55,9 @@ type Counts struct {
 	Missing  Amount `json:"missing"`  // an object or upload needs them, but they are not stored, or known to be damaged
 	Accepted Amount `json:"accepted"` // the same, but an operator has accepted their loss
 	Garbage  Amount `json:"garbage"`  // no object refers to them any more; they are deleted after s3.garbage_after
+	// A rewind may bring these back. Trash includes MissingTrash, which is not stored, or known to be damaged.
+	Trash        Amount `json:"trash,omitzero"`
+	MissingTrash Amount `json:"missing_trash,omitzero"`
 	// The others have no row. Their bytes include what a record has besides its data.
 	Young   Amount `json:"young"`   // their uploads may still be under way
 	Spared  Amount `json:"spared"`  // they are kept after a recovery, until the operator agrees
@@ -65,6 +68,7 @@ type Counts struct {
 // Plus returns the sum of two Counts.
 func (c Counts) Plus(d Counts) Counts {
 	return Counts{c.Named.plus(d.Named), c.Missing.plus(d.Missing), c.Accepted.plus(d.Accepted), c.Garbage.plus(d.Garbage),
+		c.Trash.plus(d.Trash), c.MissingTrash.plus(d.MissingTrash),
 		c.Young.plus(d.Young), c.Spared.plus(d.Spared), c.Orphans.plus(d.Orphans), c.Swept.plus(d.Swept)}
 }
 
@@ -287,9 +291,12 @@ func (w *walk) checkMetadata(ctx context.Context, at Cursor) (volume.ID, error) 
 		return id, err
 	}
 	for _, row := range rows {
-		if row.IsReferenced() {
+		switch {
+		case row.IsReferenced():
 			w.step.Counts.Named.add(row.Blob.Size)
-		} else {
+		case row.InTrash:
+			w.step.Counts.Trash.add(row.Blob.Size)
+		default:
 			w.step.Counts.Garbage.add(row.Blob.Size)
 		}
 	}
@@ -320,7 +327,7 @@ func (w *walk) findAbsent(ctx context.Context, phase Phase, rows []metadata.Blob
 }
 
 // noteMissing reads the rows between after and last again, and records as missing each absent blob
-// that still belongs to an object or an upload. The others were collected as garbage meanwhile. A blob
+// that still belongs to an object, an upload or the trash. The others were collected as garbage meanwhile. A blob
 // that is still in use was so all the time, because garbage is never used again (rule N5).
 func (w *walk) noteMissing(ctx context.Context, absent map[volume.FileID]bool, after, last volume.FileID) error {
 	for len(absent) > 0 && cmp.Or(cmp.Compare(after.Volume, last.Volume), cmp.Compare(after.Key, last.Key)) < 0 {
@@ -330,8 +337,12 @@ func (w *walk) noteMissing(ctx context.Context, absent map[volume.FileID]bool, a
 		}
 		for _, row := range rows {
 			after = row.Blob.ID
-			if absent[after] && row.IsReferenced() {
+			switch {
+			case !absent[after]:
+			case row.IsReferenced():
 				w.step.addMissing(row)
+			case row.InTrash:
+				w.step.Counts.MissingTrash.add(row.Blob.Size)
 			}
 		}
 	}

@@ -162,3 +162,20 @@ func TestForeseeingListsTheNamedBlobsOfOneVolume(t *testing.T) {
 		}
 	})
 }
+
+func TestAVolumeWithTrashIsNotVacant(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		wantVacant := func(want bool) {
+			t.Helper()
+			if got, err := (collector.Store{Metadata: l.metadata, Volumes: l.volumes}).HasOnlyGarbage(t.Context(), 1); got != want || err != nil {
+				t.Errorf("it has only garbage: %t, %v", got, err)
+			}
+		}
+		l.must(metadata.Command{ChangeTrash: &metadata.ChangeTrash{KeepFor: new(time.Hour)}})
+		l.put("cat", l.store(1))
+		l.remove("cat")
+		wantVacant(false)
+		l.must(metadata.Command{Bucket: photos, ChangeTrash: &metadata.ChangeTrash{Empty: &metadata.TrashPage{}}})
+		wantVacant(true)
+	})
+}

@@ -20,7 +20,7 @@ func (c Collection) HasFiles(ctx context.Context, id volume.ID) (bool, error) {
 }
 
 // HasOnlyGarbage reports whether all blobs of a volume are garbage that no hold keeps: each file has a row, no row
-// belongs to an object or an upload, and there is no hold. That stays true while the volume is read-only (rule N5).
+// belongs to an object, an upload or the trash, and there is no hold. That stays true while the volume is read-only (rule N5).
 func (s Store) HasOnlyGarbage(ctx context.Context, id volume.ID) (bool, error) {
 	for from := volume.Key(0); ; {
 		page, err := s.scan(ctx, id, from)
@@ -32,7 +32,9 @@ func (s Store) HasOnlyGarbage(ctx context.Context, id volume.ID) (bool, error) {
 		}
 		from = page.next
 	}
-	isNamed := func(row metadata.BlobRow) bool { return row.Blob.ID.Volume == id && row.IsReferenced() }
+	isNamed := func(row metadata.BlobRow) bool {
+		return row.Blob.ID.Volume == id && (row.IsReferenced() || row.InTrash)
+	}
 	for after := (volume.FileID{Volume: id}); after.Volume == id; {
 		rows, err := s.rows(ctx, metadata.BlobRows{After: after})
 		if err != nil || slices.ContainsFunc(rows, isNamed) {

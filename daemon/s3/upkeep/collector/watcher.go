@@ -101,6 +101,9 @@ type finding struct {
 	owners    []uint64 // for each lost blob, a hash of its object's name
 	index     uint64   // of the metadata before the check
 	restUntil time.Time
+
+	lacksTrash bool  // a rewind may make a loss of that
+	returns    int64 // metadata.Trash.Returns before the check
 }
 
 // stamp changes whenever a volume may have lost blobs, or got them back.
@@ -153,11 +156,11 @@ func (t *tally) countObjects() int {
 	return len(slices.Compact(owners))
 }
 
-// readSummary reads the summary of the metadata, but only once in each floorPause while nothing is lost
-// or in doubt. When the floor has risen, it makes all volumes due: an upload that was under way during
+// readSummary reads the summary of the metadata, but only once in each floorPause while nothing is lost,
+// not even trash, or in doubt. When the floor has risen, it makes all volumes due: an upload that was under way during
 // a loss gets the rows for its lost blobs only afterwards.
 func (t *tally) readSummary(ctx context.Context) error {
-	if t.listed && t.loss.Blobs == 0 && time.Since(t.summaryAt) < floorPause {
+	if t.listed && t.loss.Blobs == 0 && !t.lacksTrash() && time.Since(t.summaryAt) < floorPause {
 		return nil
 	}
 	summary, err := t.store.summary(ctx)
@@ -172,6 +175,15 @@ func (t *tally) readSummary(ctx context.Context) error {
 	}
 	t.summary, t.summaryAt = summary, time.Now()
 	return nil
+}
+
+func (t *tally) lacksTrash() bool {
+	for _, f := range t.found {
+		if f.lacksTrash {
+			return true
+		}
+	}
+	return false
 }
 
 // list finds the volumes that have rows of blobs, by reading one row of each. It makes a volume due for a check if it
@@ -209,12 +221,14 @@ func (t *tally) list(ctx context.Context, damaged map[volume.FileID]bool) error 
 
 // check counts the lost blobs of one volume, and publishes the new total of all volumes. It does so if the volume is
 // due. A volume with lost blobs is also counted again once it has rested and S3's metadata has changed, since that
-// change may have repaired or deleted their objects, or accepted the loss.
+// change may have repaired or deleted their objects, or accepted the loss. So is one that lacks trash, after a rewind.
 func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.FileID]bool) error {
 	f, began := t.found[id], time.Now()
 	metadataChanged := f.index != t.summary.Index
-	mayBeMended := f.lost.Blobs > 0 && metadataChanged && !began.Before(f.restUntil)
-	if !f.due && !mayBeMended {
+	mayBeMended := f.lost.Blobs > 0 && metadataChanged
+	mayHaveReturned := f.lacksTrash && f.returns != t.summary.Trash.Returns
+	mayHaveChanged := (mayBeMended || mayHaveReturned) && !began.Before(f.restUntil)
+	if !f.due && !mayHaveChanged {
 		return nil
 	}
 	w := &walk{store: t.store, damaged: damaged, oneVolume: true, bare: true, step: Step{Next: &Cursor{Phase: CheckingMetadata, Volume: id}}}
@@ -239,5 +253,6 @@ func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.File
 	t.publish(new(t.loss))
 	// The volume rests for a multiple of the time that its check took, so that frequent writes cause little work.
 	*f = finding{stamp: f.stamp, lost: lost, owners: owners, index: t.summary.Index, restUntil: time.Now().Add(recountRest * time.Since(began))}
+	f.lacksTrash, f.returns = w.step.Counts.MissingTrash.Blobs > 0, t.summary.Trash.Returns
 	return nil
 }

@@ -154,3 +154,28 @@ func TestALostBlobThatGetsItsRowLaterIsFoundWhenTheFloorRises(t *testing.T) {
 		w.expectLost(2*time.Hour, 1, 1, "after the floor has risen")
 	})
 }
+
+func TestLostTrashIsALossOnceItHasReturned(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.must(metadata.Command{ChangeTrash: &metadata.ChangeTrash{KeepFor: new(time.Hour)}})
+		l.put("lost", l.store(1))
+		l.put("kept", l.store(2))
+		l.remove("lost")
+		l.remove("kept")
+		delete(l.volumes.files, 1)
+		w := startWatching(l)
+		w.expectLost(time.Minute, 0, 0, "while it is in the trash")
+		want := collector.Counts{Trash: collector.Amount{Blobs: 2, Bytes: 2 * blobSize}, MissingTrash: collector.Amount{Blobs: 1, Bytes: blobSize}}
+		if got := l.walk(collector.CheckingMetadata); got.Counts != want || len(got.Missing) > 0 {
+			t.Errorf("the check has found %+v", got)
+		}
+
+		a, err := l.metadata.Ask(t.Context(), metadata.Query{Caller: metadata.Caller{Admin: true}, Bucket: photos, ListTrash: &metadata.TrashPage{}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		back := &metadata.ReturnVersions{Items: []metadata.Return{{Key: "lost", From: a.Trashed[1].Ref}}}
+		l.must(metadata.Command{Bucket: photos, UndoableTo: time.Now().Add(-time.Second), ReturnVersions: back})
+		w.expectLost(15*time.Second, 1, 1, "after a rewind")
+	})
+}
