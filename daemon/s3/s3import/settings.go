@@ -370,7 +370,7 @@ func (s *settings) updateOf(b *metadata.Bucket) (change metadata.UpdateBucket, d
 	wanted := s.Bucket
 	wanted.Owner, wanted.Grants, wanted.Quota = b.Owner, b.Grants, b.Quota
 	wanted.Replica, wanted.Notifications = b.Replica, b.Notifications
-	wanted.LikeMinIO, wanted.Expect = b.LikeMinIO, b.Expect
+	wanted.LikeMinIO, wanted.Expect, wanted.NoTrash = b.LikeMinIO, b.Expect, b.NoTrash
 	if !b.LikeMinIO { // a master may have been too old for LikeMinIO, and then does not know NamedOriginsOnly either
 		wanted.NamedOriginsOnly = b.NamedOriginsOnly
 	}

@@ -82,3 +82,12 @@ func TestTheOriginsOfAnotherStoreDoNotCome(t *testing.T) {
 	}
 	wantNotes(t, s, "every origin")
 }
+
+func TestAnImportLeavesTheTrashOfABucketAsItIs(t *testing.T) {
+	for _, isOff := range []bool{false, true} {
+		source := &settings{Bucket: metadata.Bucket{NoTrash: !isOff}}
+		if change, differs := source.updateOf(&metadata.Bucket{NoTrash: isOff}); differs || change.NoTrash != nil {
+			t.Errorf("with NoTrash %t, the import would send %+v", isOff, change)
+		}
+	}
+}
