@@ -45,6 +45,12 @@ type Metadata struct {
 	NewerRights int `json:"newer_rights,omitempty"`
 	// CustomerKeyVersions are encrypted with keys of their clients. Releases before 0.6.0 cannot restore them.
 	CustomerKeyVersions int64 `json:"customer_key_versions,omitempty"`
+	// TrashSeconds is for how long the store kept its trash; 0 if it had none, or the run does not say.
+	TrashSeconds int64 `json:"trash_seconds,omitempty"`
+	// Sizes has the buckets that are large enough for Shrunk, by name. It is nil in runs before 0.7.0.
+	Sizes map[string]s3backup.Size `json:"sizes,omitzero"`
+	// Shrunk says of what this run has far less than the runs just before it.
+	Shrunk []Shrinkage `json:"shrunk,omitempty"`
 }
 
 // format returns the lowest format of a run that can have this metadata.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"time"
 
 	"weedd/volume"
 )
@@ -28,6 +29,8 @@ type Decision struct {
 	Good    bool // it was sufficient, follows no open loss, needs no lost key, and no file of it is missing, too short or known to be damaged
 	Keep    bool
 	Reasons []string // for Keep
+	// SparedUntil is zero unless the run stays only because a later one has far less.
+	SparedUntil time.Time
 }
 
 // PlanPrune returns what Prune would do. It needs no lock, and changes nothing.
@@ -81,7 +84,7 @@ type pruner struct {
 }
 
 // newPruner decides which runs stay: those that the policy keeps, those that have something of S3
-// which later runs have lost, and those whose run files are damaged.
+// which later runs have lost or have far less of, and those whose run files are damaged.
 func (d *Dir) newPruner(ctx context.Context, policy Retention) (*pruner, error) {
 	if err := policy.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
@@ -107,7 +110,7 @@ func (d *Dir) newPruner(ctx context.Context, policy Retention) (*pruner, error) 
 			return nil, err
 		}
 	}
-	lastOfStore := p.lastRunsOfStores(backups)
+	lastOfStore, spared := p.lastRunsOfStores(backups), sparedUntil(refs.runs, backups)
 	beforeLosses = append(beforeLosses, beforeLostBytes(refs.runs)...)
 	for i, reasons := range policy.applyWithKeys(refs.runs, backups) {
 		if slices.ContainsFunc(beforeLosses, func(r Run) bool { return r.Number == refs.runs[i].Number }) {
@@ -119,7 +122,12 @@ func (d *Dir) newPruner(ctx context.Context, policy Retention) (*pruner, error) 
 		if p.isUnreadable(refs.runs[i]) {
 			reasons = append(reasons, "damaged")
 		}
-		p.plan.Runs = append(p.plan.Runs, Decision{Run: refs.runs[i], Good: backups[i].Good, Keep: len(reasons) > 0, Reasons: reasons})
+		decision := Decision{Run: refs.runs[i], Good: backups[i].Good}
+		if len(reasons) == 0 && !spared[i].IsZero() && !policy.AcceptShrinking {
+			reasons, decision.SparedUntil = []string{"last before S3 shrank"}, spared[i]
+		}
+		decision.Keep, decision.Reasons = len(reasons) > 0, reasons
+		p.plan.Runs = append(p.plan.Runs, decision)
 	}
 	return p, nil
 }

@@ -17,6 +17,8 @@ type Retention struct {
 	Zone                           *time.Location // in which days begin; nil is UTC
 	// HostKeys are the encryption keys in this host's file; nil without one. They show a loss that no run has seen.
 	HostKeys []seal.KeyID
+	// AcceptShrinking lets the last run from before a Shrinkage go like any other.
+	AcceptShrinking bool
 }
 
 // Validate refuses a policy that keeps nothing.

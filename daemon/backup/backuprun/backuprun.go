@@ -256,6 +256,9 @@ func (r *run) refresh(ctx context.Context, apply func(cluster.Inventory) error) 
 
 // commit writes the run file.
 func (r *run) commit(ctx context.Context, dir *backup.Session, saved pass) (result Result, err error) {
+	if err := r.s3.noteShrinkage(dir.Dir, r.plan.first.Now); err != nil {
+		return result, err
+	}
 	w, err := dir.BeginRun(r.s3.metadata)
 	if err != nil {
 		return result, err

@@ -85,6 +85,19 @@ func (s *savedMetadata) noteEarlierStores(saved pass, present string) {
 	}
 }
 
+// noteShrinkage compares the metadata with that of the earlier runs.
+func (s *savedMetadata) noteShrinkage(dir *backup.Dir, now time.Time) error {
+	if s.metadata == nil {
+		return nil
+	}
+	earlier, _, err := dir.Runs()
+	if err != nil {
+		return directoryError(err)
+	}
+	s.metadata.NoteShrinkage(earlier, now)
+	return nil
+}
+
 // noteVolumesWithoutStore notes that S3 is missing if a cluster without a store has volumes of one, as
 // between a takeover and the recovery of the metadata.
 func (s *savedMetadata) noteVolumesWithoutStore(saved pass) {
@@ -109,7 +122,7 @@ func exportMetadata(ctx context.Context, store admincall.Client, dir *backup.Ses
 			return &backup.Metadata{
 				Store: e.Store, Sum: sum, Keys: e.Keys, Buckets: e.Buckets, Objects: e.Objects, Bytes: e.Bytes, Uploads: e.Uploads, Versions: e.Versions,
 				EncryptionKeys: e.EncryptionKeys, NewerKeys: e.NewerKeys, MarkedBuckets: e.MarkedBuckets, NewerRights: e.NewerRights,
-				CustomerKeyVersions: e.CustomerKeyVersions,
+				CustomerKeyVersions: e.CustomerKeyVersions, TrashSeconds: e.TrashSeconds, Sizes: e.Sizes,
 			}, nil
 		}
 		if !errors.Is(err, admin.ErrNoMaster) || lines.written == 0 || attempt == exportAttempts {

@@ -72,7 +72,7 @@ type ObjectReport struct {
 	Earlier RunID `json:"earlier,omitzero"`
 	// Problems are sentences about anything else that is missing.
 	Problems []string `json:"problems,omitempty"`
-	// Warnings are sentences about restored policies with a denial that no request can meet, about targets that differ,
+	// Warnings are sentences about restored policies with a denial that no request can meet, about targets and a trash that differ,
 	// and in a dry run about too little room.
 	Warnings []string `json:"warnings,omitempty"`
 
@@ -219,6 +219,9 @@ func (r *objectRestore) restoreAll(ctx context.Context, summary *metadata.Summar
 	settings.mayBeRolledBack = summary.IsRecovered()
 	if err := settings.restoreKeys(ctx, summary); err != nil {
 		return err
+	}
+	if err := settings.restoreTrash(ctx, summary); err != nil {
+		return fmt.Errorf("the setting of the trash: %w", err)
 	}
 	if err := settings.denyInOtherBuckets(ctx); err != nil {
 		return err

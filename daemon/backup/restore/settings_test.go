@@ -41,6 +41,8 @@ func everySetting() *metadata.UpdateBucket {
 		LikeMinIO: new(true), NamedOriginsOnly: new(true),
 
 		Expect: &metadata.Expectation{Every: 24 * time.Hour, Prefix: "snapshots/"},
+
+		NoTrash: new(true),
 	}
 }
 

@@ -48,7 +48,9 @@ DIR already has of it, and says what is missing. An interrupted backup does not 
 earlier ones, and the next one continues where it stopped.
 
 With S3, a backup also contains the buckets, objects and keys, as they were at one
-moment. It leaves out unfinished multipart uploads.
+moment. It leaves out unfinished multipart uploads, and no object of the trash can be
+restored from it. It warns if a bucket of 100 objects or more has shrunk to a third or less
+since the last backup.
 
 Each backup also checks the earlier ones. It looks for files in DIR that are missing or
 have changed their size. It also reads a part of the older data, so that everything is
@@ -186,7 +188,27 @@ func (f *backupFlags) run(cmd *cobra.Command, name string) error {
 		}
 		return f.explainFailure(cmd, name, err)
 	}
+	f.warnOfShrinkage(cmd, name, result.Metadata)
 	return report.finish(cmd, f.json, pruneErr)
+}
+
+func (f *backupFlags) warnOfShrinkage(cmd *cobra.Command, dir string, n *backup.Metadata) {
+	if n == nil || len(n.Shrunk) == 0 {
+		return
+	}
+	p := linePrinter{cmd.ErrOrStderr()}
+	for _, s := range n.Shrunk[:min(len(n.Shrunk), maxListed)] {
+		p.linef("warning: this backup has far less of %s than backup %d: %s with %s, instead of %d with %s", backup.URL(s.Bucket, ""), s.Backup,
+			volume.Count(s.Is.Objects, "object"), command.FormatBytes(s.Is.Bytes), s.Was.Objects, command.FormatBytes(s.Was.Bytes))
+	}
+	if more := len(n.Shrunk) - maxListed; more > 0 {
+		p.linef("and of %s; --json names all", volume.Count(more, "more bucket"))
+	}
+	first, opener := n.Shrunk[0], restoreOptions{AdminFlags: f.admin, place: f.place}
+	p.linef("  a prune spares the earlier backup for %d days", backup.SpareFor/(24*time.Hour))
+	p.linef("  if that was an accident, try weedd s3 rewind first, which takes the objects from the trash or from old versions")
+	p.linef("  to see what the earlier backup would bring back: %s",
+		opener.CommandLine(cmd, "restore", dir, backup.URL(first.Bucket, ""), "--at", fmt.Sprint(first.Backup), "--dry-run"))
 }
 
 // maxProveDays is ten years.

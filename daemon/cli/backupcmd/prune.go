@@ -43,6 +43,9 @@ A backup is not good either if it needs a missing encryption key: one that no ma
 at the last backup, or that is not in this host's key file. While the newest backup needs
 such a key, two more are kept: the last one that needs none, and the one after it.
 
+If a backup has far less of a bucket than the one before, that earlier one is kept until
+there is a backup from 30 days later, or until you give --accept-shrinking.
+
 If S3 has started again with empty metadata, the last backup of the old metadata is kept
 until a later good backup has as many keys, buckets and objects. To remove it
 sooner, delete its file in DIR/runs/.
@@ -84,6 +87,7 @@ func addRetentionFlags(cmd *cobra.Command, policy *backup.Retention) {
 	f.IntVar(&policy.Weekly, "keep-weekly", 0, "keep one backup for each of `N` weeks")
 	f.IntVar(&policy.Monthly, "keep-monthly", 0, "keep one backup for each of `N` months")
 	f.IntVar(&policy.Yearly, "keep-yearly", 0, "keep one backup for each of `N` years")
+	f.BoolVar(&policy.AcceptShrinking, "accept-shrinking", false, "do not spare the last backup from before a bucket shrank to a third or less")
 }
 
 func pruneDir(cmd *cobra.Command, name string, flags command.BackupFlags, policy backup.Retention, dryRun bool) (*pruneResult, error) {
@@ -146,6 +150,8 @@ type prunedRun struct {
 	Good    bool      `json:"good"`
 	Keep    bool      `json:"keep"`
 	Reasons []string  `json:"reasons,omitempty"`
+
+	SparedUntil time.Time `json:"spared_until,omitzero"`
 }
 
 func newPruneResult(plan *backup.Plan, at *place, dryRun bool) *pruneResult {
@@ -154,7 +160,7 @@ func newPruneResult(plan *backup.Plan, at *place, dryRun bool) *pruneResult {
 		r.Freed, r.Retained = 0, plan.Bytes
 	}
 	for _, d := range plan.Runs {
-		r.Backups = append(r.Backups, prunedRun{d.Run.Number, d.Run.Began, d.Good, d.Keep, d.Reasons})
+		r.Backups = append(r.Backups, prunedRun{d.Run.Number, d.Run.Began, d.Good, d.Keep, d.Reasons, d.SparedUntil})
 		if !d.Keep {
 			r.Removed++
 		}
@@ -189,6 +195,12 @@ func (r pruneResult) summary() string {
 		format = "would remove %s of %d, and free %s; nothing was changed\n"
 	}
 	text := fmt.Sprintf(format, volume.Count(r.Removed, "backup"), len(r.Backups), command.FormatBytes(r.Freed))
+	for _, run := range r.Backups {
+		if !run.SparedUntil.IsZero() {
+			text += fmt.Sprintf("backup %d stays until %s, because a later one has far less of S3; to remove it now, prune with --accept-shrinking\n",
+				run.Number, formatTime(run.SparedUntil))
+		}
+	}
 	if r.Retained > 0 {
 		text += fmt.Sprintf("warning: the bucket keeps %s as old versions; only a lifecycle rule or its owner frees those\n", command.FormatBytes(r.Retained))
 	}

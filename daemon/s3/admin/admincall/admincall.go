@@ -241,6 +241,7 @@ func (m *Master) query(ctx context.Context, q metadata.Query, _ io.Reader, _ io.
 func (m *Master) command(ctx context.Context, c metadata.Command, _ io.Reader, _ io.Writer) (any, error) {
 	switch {
 	case c.Hold != nil, c.PutKey != nil, c.PutTarget != nil, c.CreateBucket != nil, c.UpdateBucket != nil, c.Grant != nil:
+	case c.ChangeTrash != nil && c.ChangeTrash.KeepFor != nil:
 	case c.ChangePolicy != nil, c.ChangeGroup != nil:
 	case c.AddMarks != nil, c.DeleteKey != nil, c.DeleteBucket != nil: // a restore may remove what the configuration has declared
 	case c.RestoreObject != nil, c.UpdateObject != nil, c.CreateUpload != nil, c.AbortUpload != nil:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"weedd/daemon/s3/admin/admincall"
 	"weedd/daemon/s3/data/seal"
@@ -46,6 +47,19 @@ type Exported struct {
 	NewerRights int `json:"newer_rights,omitempty"`
 	// CustomerKeyVersions are encrypted with keys of their clients. Releases before 0.6.0 cannot restore them.
 	CustomerKeyVersions int64 `json:"customer_key_versions,omitempty"`
+	// TrashSeconds is for how long the store keeps its trash; 0 if it has none.
+	TrashSeconds int64 `json:"trash_seconds,omitempty"`
+	// Sizes has all buckets, by name. Masters before 0.7.0 leave it nil.
+	Sizes map[string]Size `json:"sizes,omitzero"`
+
+	bucket string // of the objects that follow
+}
+
+// Size counts the current objects of a bucket. Its JSON is part of the format.
+type Size struct {
+	Objects int64 `json:"objects"`
+	Bytes   int64 `json:"bytes"`
+	NoTrash bool  `json:"no_trash,omitempty"`
 }
 
 func (e *Exported) count(item metadata.Item) {
@@ -68,6 +82,8 @@ func (e *Exported) count(item metadata.Item) {
 		e.EncryptionKeys.Add(item.Target.Sealed.Key())
 	case item.Bucket != nil:
 		e.Buckets++
+		e.bucket = item.Bucket.Name
+		e.Sizes[e.bucket] = Size{NoTrash: item.Bucket.NoTrash}
 		if item.Bucket.LikeMinIO {
 			e.MarkedBuckets++
 		}
@@ -78,6 +94,10 @@ func (e *Exported) count(item metadata.Item) {
 	default:
 		e.Objects++
 		e.Bytes += item.Object.Size
+		size := e.Sizes[e.bucket]
+		size.Objects++
+		size.Bytes += item.Object.Size
+		e.Sizes[e.bucket] = size
 	}
 }
 
@@ -131,7 +151,8 @@ func writeMetadata(rows metadata.Reader, out io.Writer) (Exported, error) {
 	if err != nil {
 		return Exported{}, err
 	}
-	exported, lines := Exported{Store: answer.Summary.Store}, NewMetadataEncoder(out)
+	summary, lines := answer.Summary, NewMetadataEncoder(out)
+	exported := Exported{Store: summary.Store, TrashSeconds: int64(summary.Trash.For / time.Second), Sizes: map[string]Size{}}
 	err = metadata.Export(rows, func(item metadata.Item) error {
 		exported.count(item)
 		return lines.Encode(item)

@@ -42,6 +42,8 @@ type bucketLine struct {
 
 	ExpectEverySeconds int64  `json:"expect_every_seconds,omitempty"`
 	ExpectPrefix       string `json:"expect_prefix,omitempty"`
+
+	NoTrash bool `json:"no_trash,omitempty"`
 }
 
 func encodeImport(m metadata.ImportMark) text {
@@ -65,7 +67,7 @@ func encodeBucket(b *metadata.Bucket) bucketLine {
 		Website: website(b.Website), Encryption: bucketEncryption(b.Encryption), Replica: replica(b.Replica),
 		Notifications: convert(b.Notifications, encodeNotificationRule), ImportingFrom: encodeImport(b.Import),
 		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly,
-		ExpectEverySeconds: b.Expect.Seconds(), ExpectPrefix: b.Expect.Prefix,
+		ExpectEverySeconds: b.Expect.Seconds(), ExpectPrefix: b.Expect.Prefix, NoTrash: b.NoTrash,
 	}
 }
 
@@ -79,7 +81,7 @@ func (d *MetadataDecoder) beginBucket(b *bucketLine) (*metadata.Item, error) {
 		PublicAccess: (*rights.PublicAccessBlock)(b.PublicAccess), Ownership: b.Ownership, Policy: string(b.Policy), Lifecycle: convert(b.Lifecycle, decodeLifecycleRule),
 		Website: metadata.Website(b.Website), Encryption: metadata.BucketEncryption(b.Encryption), Replica: metadata.ReplicaRole(b.Replica),
 		Notifications: convert(b.Notifications, decodeNotificationRule), Import: decodeImport(b.ImportingFrom),
-		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly,
+		LikeMinIO: b.LikeMinIO, NamedOriginsOnly: b.NamedOriginsOnly, NoTrash: b.NoTrash,
 		Expect: metadata.Expectation{Every: time.Duration(b.ExpectEverySeconds) * time.Second, Prefix: b.ExpectPrefix},
 	}}, nil
 }

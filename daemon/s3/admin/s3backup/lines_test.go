@@ -163,7 +163,7 @@ func TestAPrivateKeyInAnAuthorityIsNeitherSavedNorRestored(t *testing.T) {
 func TestTheFormatKnowsEveryFieldOfTheMetadata(t *testing.T) {
 	for value, want := range map[any]int{
 		(*metadata.NamedPolicy)(nil): 14, (*metadata.Group)(nil): 9, // a restore numbers the version of a policy anew, and brings no draft
-		(*metadata.Item)(nil): 9, (*metadata.Key)(nil): 24, (*metadata.AccessKey)(nil): 7, (*metadata.Bucket)(nil): 29, (*s3rules.CORSRule)(nil): 6, (*metadata.Target)(nil): 22, (*metadata.NotificationRule)(nil): 8,
+		(*metadata.Item)(nil): 9, (*metadata.Key)(nil): 24, (*metadata.AccessKey)(nil): 7, (*metadata.Bucket)(nil): 30, (*s3rules.CORSRule)(nil): 6, (*metadata.Target)(nil): 22, (*metadata.NotificationRule)(nil): 8,
 		(*metadata.Object)(nil): 17, (*metadata.Meta)(nil): 5, (*metadata.Part)(nil): 8, (*metadata.Lock)(nil): 2, (*s3rules.LifecycleRule)(nil): 14,
 	} {
 		if kind := reflect.TypeOf(value).Elem(); kind.NumField() != want {

@@ -1,0 +1,92 @@
+package backup
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"weedd/daemon/s3/admin/s3backup"
+)
+
+const (
+	// SpareFor is how long a prune keeps the last run from before a Shrinkage.
+	SpareFor = 30 * 24 * time.Hour
+	// leastObjects is the smallest bucket whose shrinkage counts.
+	leastObjects = 100
+	// shrinkSpan is how far a run looks back beyond the last one, since a deletion may outlast several hourly runs.
+	shrinkSpan = 24 * time.Hour
+)
+
+// Shrinkage says that a bucket has at most a third of the bytes that it had in an earlier run. An ordinary prune of a
+// backup program leaves more. Its JSON is part of the format.
+type Shrinkage struct {
+	Bucket string        `json:"bucket,omitempty"` // "" for the whole store, if one of the runs lacks Sizes
+	Backup uint64        `json:"backup"`           // the number of the earlier run
+	Was    s3backup.Size `json:"was"`
+	Is     s3backup.Size `json:"is"`
+}
+
+// NoteShrinkage sets n.Shrunk, and reduces n.Sizes from all buckets to those that the next run compares.
+// earlier are the runs of the directory, oldest first.
+func (n *Metadata) NoteShrinkage(earlier []Run, now time.Time) {
+	largest, told := map[string]Shrinkage{}, map[string]bool{}
+	for _, r := range n.recentRuns(earlier, now) {
+		for bucket, was := range r.Metadata.sizesLike(n) {
+			// The later run is the better one to keep, unless the deletion had begun by then.
+			if later := largest[bucket].Was; !told[bucket] && was.Bytes > later.Bytes+later.Bytes/10 {
+				largest[bucket] = Shrinkage{Bucket: bucket, Backup: r.Number, Was: was, Is: n.sizesLike(r.Metadata)[bucket]}
+			}
+		}
+		for _, s := range r.Metadata.Shrunk {
+			told[s.Bucket] = true
+		}
+	}
+	for _, bucket := range slices.Sorted(maps.Keys(largest)) {
+		if s := largest[bucket]; s.Was.Objects >= leastObjects && 3*s.Is.Bytes <= s.Was.Bytes && !s.Is.NoTrash {
+			n.Shrunk = append(n.Shrunk, s)
+		}
+	}
+	maps.DeleteFunc(n.Sizes, func(_ string, s s3backup.Size) bool { return s.Objects < leastObjects || s.NoTrash })
+}
+
+// recentRuns returns the last run of n's store, and the others within shrinkSpan, the newest first.
+func (n *Metadata) recentRuns(runs []Run, now time.Time) (recent []Run) {
+	for _, r := range slices.Backward(runs) {
+		isOfStore := r.Metadata != nil && r.Metadata.Store == n.Store
+		if isOfStore && (len(recent) == 0 || now.Sub(r.Began) <= shrinkSpan) {
+			recent = append(recent, r)
+		}
+	}
+	return recent
+}
+
+// sizesLike returns the sizes of n that can be compared with those of other.
+func (n *Metadata) sizesLike(other *Metadata) map[string]s3backup.Size {
+	if n.Sizes != nil && other.Sizes != nil {
+		return n.Sizes
+	}
+	return map[string]s3backup.Size{"": {Objects: n.Objects, Bytes: n.Bytes}}
+}
+
+// sparedUntil returns until when each run stays because a later one has far less; zero if it need not. If such a run is
+// not good, the last good one before it stays too. The time is that of the newest run, since a prune asks no cluster.
+func sparedUntil(runs []Run, backups []Candidate) []time.Time {
+	until := make([]time.Time, len(runs))
+	for _, r := range runs {
+		end := r.Began.Add(SpareFor)
+		if r.Metadata == nil || !runs[len(runs)-1].Began.Before(end) {
+			continue
+		}
+		for _, s := range r.Metadata.Shrunk {
+			for i := slices.IndexFunc(runs, func(r Run) bool { return r.Number == s.Backup }); i >= 0; i-- {
+				if runs[i].Number == s.Backup || backups[i].Good {
+					until[i] = end
+				}
+				if backups[i].Good {
+					break
+				}
+			}
+		}
+	}
+	return until
+}
