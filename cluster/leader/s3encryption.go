@@ -25,7 +25,11 @@ func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 	for _, id := range s.Contents.NeededKeys {
 		with, without := s.SplitByKey(id)
 		if len(without) > 0 {
-			problems = append(problems, missingKeyProblem(id, id == s.Contents.ActiveKey, with, without))
+			p := missingKeyProblem(id, id == s.Contents.ActiveKey, with, without)
+			if len(with) == 0 && id != s.Contents.ActiveKey && s.Contents.Trash.Objects > 0 {
+				p.First += "; the trash counts too, until it expires or weedd s3 trash s3://BUCKET --empty erases it"
+			}
+			problems = append(problems, p)
 		}
 		problems = append(problems, unsavedKeyProblems(id, with)...)
 	}

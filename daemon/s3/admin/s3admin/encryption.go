@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
@@ -23,9 +24,11 @@ type Encryption struct {
 	Masters    []MasterKeys `json:"masters,omitempty"`
 	Changed    bool         `json:"changed,omitempty"` // by this POST
 
-	// Sealed and Plain count garbage too, until it is collected.
+	// Sealed and Plain count trash and garbage too, until it is collected.
 	Sealed []KeyUse `json:"sealed,omitempty"`
 	Plain  PlainUse `json:"plain"`
+	// TrashUntil is when the last object that is in the trash now expires. No reseal reaches it there.
+	TrashUntil time.Time `json:"trash_until,omitzero"`
 }
 
 // KeyUse is a metadata.KeyUse in JSON.
@@ -89,7 +92,29 @@ func (s server) encryption(ctx context.Context) (Encryption, error) {
 		state.Sealed = append(state.Sealed, KeyUse(use))
 		state.Plain.Secrets -= use.Secrets
 	}
-	return state, nil
+	if a.Summary.Trash.Usage.Objects > 0 {
+		state.TrashUntil, err = s.endOfTrash(ctx)
+	}
+	return state, err
+}
+
+// endOfTrash returns when the last object that is in the trash now expires.
+func (s server) endOfTrash(ctx context.Context) (end time.Time, _ error) {
+	for page := (metadata.Page{}); ; {
+		a, err := s.ask(ctx, metadata.Query{Trashes: &page})
+		if err != nil {
+			return end, err
+		}
+		for _, t := range a.Trashes {
+			page.After = t.Bucket
+			if t.Usage.Objects > 0 {
+				end = slices.MaxFunc([]time.Time{end, t.Newest.Add(a.Summary.Trash.For), t.Brake.Until}, time.Time.Compare)
+			}
+		}
+		if !a.More {
+			return end, nil
+		}
+	}
 }
 
 // useKey makes a key the active one, once every master has it (rule N17). It needs none of the keys

@@ -23,9 +23,9 @@ func newCompactCommand() *cobra.Command {
 		Long: `Rewrite every volume that contains data of deleted objects, however little, and wait until
 that is done. Without this command, a volume is rewritten once nearly all of it is deleted,
 or the space is needed; see master.garbage_threshold. When an object is deleted, overwritten
-or encrypted again, its old data first stays for the time in s3.garbage_after. This command
-does not remove it earlier. It says how much it has freed, counted in one copy, and what
-must still wait, and why.
+or encrypted again, its old data first stays for the time in s3.garbage_after, and for as
+long as it is in the trash. This command does not remove it earlier. It says how much it
+has freed, counted in one copy, and what must still wait, and why.
 
 An erasure-coded volume is converted back to full copies when it is rewritten, until
 master.code_after has passed. With little deleted data these take more space, so a nearly

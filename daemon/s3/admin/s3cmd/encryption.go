@@ -2,7 +2,9 @@ package s3cmd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -36,7 +38,8 @@ func newEncryptionStatusCommand() *cobra.Command {
 master has. Keys are shown by their ids, which are not secret.
 
 The figures come from counters, so the command reads no object. After an object is deleted
-or encrypted again, its old data still counts until s3.garbage_after has passed.
+or encrypted again, its old data still counts until it has left the trash, and
+s3.garbage_after has passed.
 
 Backups may need keys that the cluster no longer uses. "weedd backup list" shows them.` + adminHelp,
 		Example: `  weedd s3 encryption status
@@ -52,7 +55,18 @@ func describeEncryption(e s3admin.Encryption) string {
 	for _, m := range e.Masters {
 		lines = append(lines, m.String())
 	}
-	return strings.Join(lines, "\n") + "\n\n" + describeKeyUse(e)
+	text := strings.Join(lines, "\n") + "\n\n" + describeKeyUse(e)
+	isOlder := func(use s3admin.KeyUse) bool { return use.ID != e.ActiveKey && use.Blobs > 0 }
+	if !e.ActiveKey.IsZero() && !e.TrashUntil.IsZero() && (e.Plain.Bytes > 0 || slices.ContainsFunc(e.Sealed, isOlder)) {
+		text += "\nthis counts the trash, which no reseal reaches\n" + adviseOnTrash(e.TrashUntil)
+	}
+	return text
+}
+
+// adviseOnTrash says how trash that lacks the active key goes away.
+func adviseOnTrash(until time.Time) string {
+	return fmt.Sprintf("  keep the older keys while it needs them, which is until about %s, and reseal again after a rewind\n"+
+		"  to erase it now, for each bucket that weedd s3 trash lists: weedd s3 trash s3://BUCKET --empty\n", until.UTC().Format(time.RFC3339))
 }
 
 func describeKeyUse(e s3admin.Encryption) string {

@@ -14,6 +14,7 @@ import (
 	"weedd/daemon/cli/admin"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/s3/admin/admincall"
+	"weedd/daemon/s3/admin/s3admin"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
@@ -40,12 +41,15 @@ disks fill up, it is deleted sooner, and the command waits for that space. A run
 backup keeps it in any case. Once "weedd s3 encryption status" no longer counts the old
 data, "weedd s3 compact" removes the rest of it from the disks.
 
+Deleted objects in the trash stay as they are, and need their keys until they leave it.
+The command says until when; "weedd s3 trash --empty" erases them sooner.
+
 The next backup copies all these objects again. Older backups still need the older keys.
 
 Run this command on a master's host, or on a host listed in access.admin.
 
-Exit codes: 0 if everything is encrypted with the active key, 1 if something is not, 2 if
-no master could answer or the command line is wrong.`,
+Exit codes: 0 if everything but the trash is encrypted with the active key, 1 if something
+is not, 2 if no master could answer or the command line is wrong.`,
 		Example: `  weedd s3 encryption reseal
   weedd s3 encryption reseal --wait 2h --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,7 +58,13 @@ no master could answer or the command line is wrong.`,
 				if _, err := c.InventoryOf(cmd.Context()); err != nil { // it names the other masters, which may have other keys
 					return err
 				}
-				return r.run(cmd.Context(), c.S3())
+				if err := r.run(cmd.Context(), c.S3()); err != nil || r.result.TrashBytes == 0 {
+					return err
+				}
+				var e s3admin.Encryption
+				err := c.Get(cmd.Context(), s3admin.EncryptionPath, nil, &e)
+				r.result.TrashUntil = e.TrashUntil
+				return err
 			})
 			if err == nil {
 				err = o.print(cmd, r.result, r.result.text())
@@ -77,6 +87,9 @@ type resealResult struct {
 	Bytes    int64        `json:"bytes"`
 	Secrets  int          `json:"secrets"`
 	Failed   bulk.Missing `json:"failed,omitzero"` // a sentence for each content or secret
+
+	TrashBytes int64     `json:"trash_bytes,omitempty"` // that lack the key
+	TrashUntil time.Time `json:"trash_until,omitzero"`
 }
 
 func (r resealResult) text() string {
@@ -92,6 +105,9 @@ func (r resealResult) text() string {
 	if r.Contents > 0 {
 		b.WriteString("their old bytes are deleted after s3.garbage_after; to remove them from the volumes then: weedd s3 compact\n")
 	}
+	if !r.TrashUntil.IsZero() {
+		fmt.Fprintf(&b, "%s in the trash stay unencrypted, or encrypted with older keys\n%s", command.FormatBytes(r.TrashBytes), adviseOnTrash(r.TrashUntil))
+	}
 	return b.String()
 }
 
@@ -105,6 +121,7 @@ type resealing struct {
 	wait     time.Duration
 	progress *command.Meter
 	store    admincall.Client
+	hasTrash bool
 
 	waiting    iolock.Mutex // is held by the call that waits for room
 	toldOfWait sync.Once
@@ -114,23 +131,25 @@ type resealing struct {
 	result  resealResult
 }
 
-// run makes one pass, and another whenever the key has changed meanwhile. One pass for a key is enough,
-// because the metadata takes no new blob that lacks it (rule N16).
+// run makes one pass, and another whenever the key has changed meanwhile, or a version has come back from the trash.
+// Otherwise one pass is enough, because the metadata takes no new blob that lacks the key (rule N16).
 func (r *resealing) run(ctx context.Context, store admincall.Client) error {
 	r.store = store
 	defer r.progress.Done()
+	var returns int64 // before the last pass
 	for {
 		answer, err := store.Ask(ctx, metadata.Query{Summary: new(struct{})})
 		if err != nil {
 			return err
 		}
 		summary := answer.Summary
-		switch summary.ActiveKey {
-		case seal.KeyID{}:
+		switch {
+		case summary.ActiveKey.IsZero():
 			return errors.New("encryption is off; turn it on with weedd s3 encryption use")
-		case r.result.Key:
+		case summary.ActiveKey == r.result.Key && summary.Trash.Returns == returns:
 			return nil
 		}
+		returns, r.result.TrashBytes, r.hasTrash = summary.Trash.Returns, 0, summary.Trash.IsOn()
 		r.result.Key, r.result.Failed, r.refused = summary.ActiveKey, bulk.Missing{}, map[metadata.ContentID]bool{}
 		if err := r.pass(ctx, summary); err != nil {
 			if ctx.Err() != nil {
@@ -178,13 +197,16 @@ func (r *resealing) pass(ctx context.Context, summary *metadata.Summary) error {
 	return nil
 }
 
-// resealPage reseals each content that has a blob among rows which lacks the key, unless it is garbage.
+// resealPage reseals each content that has a blob among rows which lacks the key, unless it is trash or garbage.
 func (r *resealing) resealPage(ctx context.Context, rows []metadata.BlobRow) error {
 	var contents []metadata.ContentID
 	sizes := map[metadata.ContentID]int64{} // of their blobs in this page
 	for _, row := range rows {
 		switch {
 		case row.Blob.Seal.Key == r.result.Key:
+		case row.InTrash:
+			r.result.TrashBytes += row.Blob.Size
+			r.progress.Add(row.Blob.Size)
 		case !row.IsReferenced() || r.refused[row.Content]:
 			r.progress.Add(row.Blob.Size)
 		default:
@@ -212,12 +234,15 @@ func (r *resealing) reseal(ctx context.Context, id metadata.ContentID, advance i
 	r.progress.Add(advance)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if isRefused {
+	switch {
+	case isRefused:
 		r.refused[id] = true
 		r.result.Failed.Add(refusal.Message)
-	} else if size > 0 {
+	case size > 0:
 		r.result.Contents++
 		r.result.Bytes += size
+	case r.hasTrash: // it was removed after its page was read
+		r.result.TrashBytes += advance
 	}
 	return nil
 }
