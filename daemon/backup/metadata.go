@@ -51,6 +51,8 @@ type Metadata struct {
 	Sizes map[string]s3backup.Size `json:"sizes,omitzero"`
 	// Shrunk says of what this run has far less than the runs just before it.
 	Shrunk []Shrinkage `json:"shrunk,omitempty"`
+	// ShrunkBefore repeats what earlier runs have said within SpareFor, since a prune may remove those.
+	ShrunkBefore []Shrinkage `json:"shrunk_before,omitempty"`
 }
 
 // format returns the lowest format of a run that can have this metadata.

@@ -58,7 +58,7 @@ func TestARunWithMetadataStaysReadable(t *testing.T) {
 	must(t, err)
 	fs := faultfs.New(1)
 	written := backUpMetadata(t, fs, sampleMetadata)
-	want := &Metadata{"0123456789abcdef", written.Metadata.Sum, 1, 2, 3, 4, 5, 0, bulk.Missing{Count: 1, Files: []string{"s3://photos/a"}}, nil, 0, 0, 0, 0, 0, nil, nil}
+	want := &Metadata{"0123456789abcdef", written.Metadata.Sum, 1, 2, 3, 4, 5, 0, bulk.Missing{Count: 1, Files: []string{"s3://photos/a"}}, nil, 0, 0, 0, 0, 0, nil, nil, nil}
 	if lines, err := readMetadata(t, d, runs[0]); err != nil || lines != sampleMetadata || !reflect.DeepEqual(runs[0].Metadata, want) || runs[0].Complete() {
 		t.Errorf("%+v has %q, %v", runs[0].Metadata, lines, err)
 	}

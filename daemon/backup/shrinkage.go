@@ -20,25 +20,30 @@ const (
 // Shrinkage says that a bucket has at most a third of the bytes that it had in an earlier run. An ordinary prune of a
 // backup program leaves more. Its JSON is part of the format.
 type Shrinkage struct {
-	Bucket string        `json:"bucket,omitempty"` // "" for the whole store, if one of the runs lacks Sizes
-	Backup uint64        `json:"backup"`           // the number of the earlier run
-	Was    s3backup.Size `json:"was"`
-	Is     s3backup.Size `json:"is"`
+	Bucket  string        `json:"bucket,omitempty"` // "" for the whole store, if one of the runs lacks Sizes
+	Backup  uint64        `json:"backup"`           // the number of the earlier run
+	Was     s3backup.Size `json:"was"`
+	Is      s3backup.Size `json:"is"`
+	Noticed time.Time     `json:"noticed"` // when the run began that has found it
 }
 
-// NoteShrinkage sets n.Shrunk, and reduces n.Sizes from all buckets to those that the next run compares.
-// earlier are the runs of the directory, oldest first.
+// NoteShrinkage sets n.Shrunk and n.ShrunkBefore, and reduces n.Sizes from all buckets to those that the next run
+// compares. earlier are the runs of the directory, oldest first, and now is when n's run began.
 func (n *Metadata) NoteShrinkage(earlier []Run, now time.Time) {
-	largest, told := map[string]Shrinkage{}, map[string]bool{}
+	n.ShrunkBefore = recentShrinkages(earlier, now)
+	told := map[string]time.Time{}
+	for _, s := range n.ShrunkBefore {
+		told[s.Bucket] = s.Noticed
+	}
+	largest := map[string]Shrinkage{}
 	for _, r := range n.recentRuns(earlier, now) {
+		sizes := n.sizesLike(r.Metadata)
 		for bucket, was := range r.Metadata.sizesLike(n) {
 			// The later run is the better one to keep, unless the deletion had begun by then.
-			if later := largest[bucket].Was; !told[bucket] && was.Bytes > later.Bytes+later.Bytes/10 {
-				largest[bucket] = Shrinkage{Bucket: bucket, Backup: r.Number, Was: was, Is: n.sizesLike(r.Metadata)[bucket]}
+			later := largest[bucket].Was
+			if !r.Began.Before(told[bucket]) && was.Bytes > later.Bytes+later.Bytes/10 {
+				largest[bucket] = Shrinkage{Bucket: bucket, Backup: r.Number, Was: was, Is: sizes[bucket], Noticed: now}
 			}
-		}
-		for _, s := range r.Metadata.Shrunk {
-			told[s.Bucket] = true
 		}
 	}
 	for _, bucket := range slices.Sorted(maps.Keys(largest)) {
@@ -68,23 +73,31 @@ func (n *Metadata) sizesLike(other *Metadata) map[string]s3backup.Size {
 	return map[string]s3backup.Size{"": {Objects: n.Objects, Bytes: n.Bytes}}
 }
 
+// recentShrinkages returns those that the last run with metadata knows, and that are younger than SpareFor, oldest first.
+func recentShrinkages(runs []Run, now time.Time) []Shrinkage {
+	for _, r := range slices.Backward(runs) {
+		if r.Metadata != nil {
+			isOver := func(s Shrinkage) bool { return now.Sub(s.Noticed) >= SpareFor }
+			return slices.DeleteFunc(slices.Concat(r.Metadata.ShrunkBefore, r.Metadata.Shrunk), isOver)
+		}
+	}
+	return nil
+}
+
 // sparedUntil returns until when each run stays because a later one has far less; zero if it need not. If such a run is
 // not good, the last good one before it stays too. The time is that of the newest run, since a prune asks no cluster.
 func sparedUntil(runs []Run, backups []Candidate) []time.Time {
+	if len(runs) == 0 {
+		return nil
+	}
 	until := make([]time.Time, len(runs))
-	for _, r := range runs {
-		end := r.Began.Add(SpareFor)
-		if r.Metadata == nil || !runs[len(runs)-1].Began.Before(end) {
-			continue
-		}
-		for _, s := range r.Metadata.Shrunk {
-			for i := slices.IndexFunc(runs, func(r Run) bool { return r.Number == s.Backup }); i >= 0; i-- {
-				if runs[i].Number == s.Backup || backups[i].Good {
-					until[i] = end
-				}
-				if backups[i].Good {
-					break
-				}
+	for _, s := range recentShrinkages(runs, runs[len(runs)-1].Began) {
+		for i := slices.IndexFunc(runs, func(r Run) bool { return r.Number == s.Backup }); i >= 0; i-- {
+			if runs[i].Number == s.Backup || backups[i].Good {
+				until[i] = s.Noticed.Add(SpareFor)
+			}
+			if backups[i].Good {
+				break
 			}
 		}
 	}

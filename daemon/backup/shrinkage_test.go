@@ -62,7 +62,8 @@ func TestWhatCountsAsShrinkage(t *testing.T) {
 		"the totals of an old run":  {Metadata{Objects: 100, Bytes: 900}, Metadata{Bytes: 300, Sizes: sizes{}}, 1},
 		"a master that lacks sizes": {Metadata{Objects: 100, Bytes: 900, Sizes: large}, Metadata{Objects: 100, Bytes: 900}, 0},
 	} {
-		if c.is.NoteShrinkage([]Run{{Metadata: &c.was}}, epoch); len(c.is.Shrunk) != c.want {
+		c.is.NoteShrinkage([]Run{{Metadata: &c.was}}, epoch)
+		if len(c.is.Shrunk) != c.want {
 			t.Errorf("%s: %+v", name, c.is.Shrunk)
 		}
 	}

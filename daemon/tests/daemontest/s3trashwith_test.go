@@ -188,15 +188,20 @@ func TestTheBackupAfterAnAccidentWarnsAndSparesTheOneBefore(t *testing.T) {
 			return out.Text()
 		}
 		backUp("")
+		offSite := bucketPlace(h.backupHost)
+		offSite.run(0, "backup DIR")
 		remove(0, 10)
 		if said := backUp("", "removed 1 backup"); strings.Contains(said, "far less") {
 			t.Errorf("after an ordinary deletion it says %s", said)
 		}
 		remove(10, 100)
+		offSite.run(0, "backup DIR --keep-last 1", "far less of s3://photos than backup 1", "removed 0 backups")
 		said := backUp(" --json", "far less of s3://photos than backup 2: 10 objects", `"shrunk"`, `"spared_until"`)
 		h.follow(3, said, "would bring back", "from backup 2", "90 objects")
-		if said := backUp("", "backup 2 stays until", "--accept-shrinking"); strings.Contains(said, "warning") {
-			t.Errorf("the next backup says %s", said)
+		for range 2 { // the first removes the backup that has warned
+			if said := backUp("", "backup 2 stays until", "--accept-shrinking"); strings.Contains(said, "warning") {
+				t.Errorf("a later backup says %s", said)
+			}
 		}
 		h.run(0, "backup prune /b --keep-daily 1", "last before S3 shrank", "removed 0 backups")
 		h.run(0, "backup prune /b --keep-daily 1 --accept-shrinking", "removed 1 backup of 2")
