@@ -63,10 +63,14 @@ func BenchmarkTrash(b *testing.B) {
 			b.Fatalf("%v: %v\n%s", args, err, out)
 		}
 	}
-	remove := func(i int) error {
-		_, err := n.call(http.MethodDelete, "/"+objectKey(i), nil)
+	removeKey := func(key string) error {
+		res, err := testkit.Do(benchClient, n.request(http.MethodDelete, "/"+key, nil))
+		if err == nil && !res.Succeeded() {
+			return fmt.Errorf("%v", res)
+		}
 		return err
 	}
+	remove := func(i int) error { return removeKey(objectKey(i)) }
 	seconds := func(work func()) float64 {
 		began := time.Now()
 		work()
@@ -90,8 +94,7 @@ func BenchmarkTrash(b *testing.B) {
 	n.uploadParts("/large", *sizeGiB<<30/partSize, content(partSize+metadata.MaxParts))
 	good := time.Now().Format(time.RFC3339Nano)
 	n.send(16, *sizeWrites, remove)
-	_, err := n.call(http.MethodDelete, "/large", nil)
-	must(b, err)
+	must(b, removeKey("large"))
 	bad, changed := time.Now().Format(time.RFC3339Nano), fmt.Sprintf("changed %d keys", *sizeWrites+1)
 	fmt.Printf("the rewind: %.1f s\n", seconds(func() { weedd(changed, "rewind", "s3://"+s3Bucket, "--at", good, "--apply") }))
 	fmt.Printf("its undoing: %.1f s\n", seconds(func() { weedd(changed, "rewind", "s3://"+s3Bucket, "--at", bad, "--apply") }))
