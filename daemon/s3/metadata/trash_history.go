@@ -66,7 +66,8 @@ func listHistories(r *reader, name string, q *HistoryPage) Answer {
 	p := &pastReader{reader: r, bucket: b, at: q.At, isComplete: a.Summary.Trash.IsCompleteAt(q.At, a.Trashes[0], a.Bucket)}
 	size := 0
 	for _, key := range p.keys(q) {
-		if a.More = len(a.Histories) == MaxPage || size > maxPageBytes; a.More {
+		a.More = len(a.Histories) == MaxPage || size > maxPageBytes
+		if a.More {
 			break
 		}
 		h := p.history(key)

@@ -80,7 +80,8 @@ func releaseTrash(w *writer, c *Command) (result Result, _ error) {
 		if !isWanted(t.ref.Removed) {
 			break
 		}
-		if result.More = result.Released.Rows == MaxReleases; result.More {
+		result.More = result.Released.Rows == MaxReleases
+		if result.More {
 			break
 		}
 		result.Released.Add(w.release(t))
@@ -139,7 +140,8 @@ func (r *reader) orderedTrash(bucket string, row, value []byte) *trashed {
 func emptyTrash(w *writer, bucket string, c *EmptyTrash) (result Result) {
 	of := w.trashOf(bucket)
 	for row, value := range w.between(c.rows(bucket)) {
-		if result.More = result.Released.Rows == MaxReleases; result.More {
+		result.More = result.Released.Rows == MaxReleases
+		if result.More {
 			return result
 		}
 		t := w.decodeTrashed(bucket, row, value)
@@ -191,7 +193,8 @@ type TrashedVersion struct {
 
 func listTrash(r *reader, bucket string, q *TrashPage) (a Answer) {
 	for row, value := range r.between(q.rows(bucket)) {
-		if a.More = len(a.Trashed) == MaxPage; a.More {
+		a.More = len(a.Trashed) == MaxPage
+		if a.More {
 			break
 		}
 		t := r.decodeTrashed(bucket, row, value)
@@ -205,7 +208,8 @@ func listTrashes(r *reader, p Page) Answer {
 	a := summarize(r)
 	lower := textKey(bucketTrashTable, max(p.Prefix, p.After+"\x00"))
 	for row, value := range r.between(lower, prefixEnd(textKey(bucketTrashTable, p.Prefix))) {
-		if a.More = len(a.Trashes) == limitOrMax(p.Limit); a.More {
+		a.More = len(a.Trashes) == limitOrMax(p.Limit)
+		if a.More {
 			break
 		}
 		a.Trashes = append(a.Trashes, decode[BucketTrash](r, row, value))
