@@ -160,6 +160,7 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		{"weedd s3 check --accept-loss", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 encryption use", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 target", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
+		{"weedd s3 rewind", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd s3 reset-time", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd collection delete", func([]string) (none cluster.Operation) { l.setS3(wholeS3()); return none }},
 		{"weedd disk replace", func(a []string) (none cluster.Operation) { l.takeDisk(strings.Join(a, " ")); return none }},

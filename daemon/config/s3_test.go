@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestS3IsOnWhereItsSectionIs(t *testing.T) {
@@ -53,6 +54,26 @@ func TestS3IsOnWhereItsSectionIs(t *testing.T) {
 		again, err := onHost("127.0.0.1").Parse("shown.toml", []byte(shown.String()))
 		if err != nil || !reflect.DeepEqual(again.S3, got.S3) {
 			t.Errorf("%s: what is shown loads as %+v, %v, want %+v", name, again.S3, err, got.S3)
+		}
+	}
+}
+
+func TestWhatAConfigurationSaysOfTheTrash(t *testing.T) {
+	for keys, want := range map[string]struct {
+		keep  time.Duration
+		isSet bool
+	}{
+		``:                                       {0, false},
+		`trash_for = "7d"`:                       {DefaultTrashFor, true},
+		`trash_for = "0"`:                        {0, true},
+		`trash_for = 0`:                          {0, true},
+		`garbage_after = "6h"`:                   {0, true},
+		"garbage_after = '1h'\ntrash_for = '1d'": {24 * time.Hour, true},
+	} {
+		text := "roles = ['master']\naddress = '127.0.0.1'\n[master]\n[s3]\n" + keys
+		loaded, err := onHost("127.0.0.1").Parse("weedd.toml", []byte(text))
+		if keep, isSet := loaded.S3.Trash(); err != nil || keep != want.keep || isSet != want.isSet {
+			t.Errorf("%s: %v, %v, %v", text, keep, isSet, err)
 		}
 	}
 }

@@ -405,7 +405,7 @@ func TestAStoreHoldsAsMuchAfterAYearOfPruning(t *testing.T) {
 		a.expectRoomForLocks()
 		a.t.Logf("%d volumes, and %d when new", len(a.c.AwaitWhole().Volumes), volumesWhenNew)
 		a.checkObjects()
-	}, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter = 5 * time.Second })
+	}, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter, cfg.S3.TrashForSet = 5*time.Second, true })
 }
 
 func TestAFullStoreWithoutAutomaticCompactionSaysSo(t *testing.T) {

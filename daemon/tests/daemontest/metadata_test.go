@@ -172,7 +172,7 @@ func TestOneMasterFoundsTheMetadataOnce(t *testing.T) {
 		n := c.Nodes[0]
 		createBucket(t, n, "first") // waits for the founding
 		founded := c.AwaitMetadata()
-		if v, err := c.View(); err != nil || v.Oldest.Protocol != cluster.JournalVersion {
+		if v, err := c.View(); err != nil || v.Oldest.Protocol != cluster.TrashVersion {
 			t.Errorf("status does not say that a downgrade is ruled out: %+v, %v", v.Oldest, err)
 		}
 		n.Stop()

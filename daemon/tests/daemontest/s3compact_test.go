@@ -14,6 +14,7 @@ func TestCompactSaysWhatItHasFreedAndWhatMustWait(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1, func(_ int, c *config.Config) {
 			c.Master.GarbageThreshold, c.Master.WritableVolumes, c.S3.GarbageAfter = 0, 1, 6*time.Hour
+			c.S3.GarbageAfterSet = true
 		})
 		h.s3("PUT", "/photos/kept", "a cat")
 		h.s3("PUT", "/photos/deleted", strings.Repeat("x", 100<<10))

@@ -31,6 +31,7 @@ func TestEncryptedAndPlainObjectsShareAVolumeThroughItsLife(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		l := startBlobLab(t, threeFullNodes, func(cfg *config.Config) {
 			cfg.Limits.FileSize, cfg.Master.WritableVolumes, cfg.Master.Files, cfg.S3.GarbageAfter = 2*config.MiB, 1, false, config.Default().S3.GarbageAfter
+			cfg.S3.GarbageAfterSet = true
 		})
 		var picture bytes.Buffer
 		if err := png.Encode(&picture, image.NewGray(image.Rect(0, 0, 40, 20))); err != nil {

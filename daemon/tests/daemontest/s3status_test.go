@@ -84,7 +84,7 @@ func TestOperatorsSeeTheLifeOfS3(t *testing.T) {
 		putPublicObject(t, d.Cluster, left, "open")
 		requestObject(t, d.Cluster, left, "PUT", "open", "replaced")
 		collection := volume.ReservedCollection(left.MetadataState().Store)
-		d.await("weedd status", 0, "1 in 2 buckets, 8 B; 9 B of deleted data", collection+" (S3)", "would make objects of S3 unreadable")
+		d.await("weedd status", 0, "1 in 2 buckets, 8 B; 9 B in the trash; 0 B of deleted data", collection+" (S3)", "would make objects of S3 unreadable")
 		d.await(d.AwaitProblemOfType("single-copies").Command, 0)
 		d.awaitPage(left, "/", "<dt>Objects</dt><dd>1 in 2 buckets", collection+` <span class="soft">(S3)</span>`)
 		d.awaitPage(left, "/metrics", "weedd_names_served 1\n", "weedd_names_members_current 3\n")

@@ -78,7 +78,7 @@ func year(t *testing.T) {
 func startYearHost(t *testing.T) sizedHost {
 	size := fmt.Sprintf("size=%dm", numbersIn(t, "E2E_DISK_MIB", "768")[0])
 	h := newSizedHost(t, numbersIn(t, "E2E_DISKS", "6")[0], func(path string) { mustRun(t, "mount", "-t", "tmpfs", "-o", size, "disk", path) })
-	h.env = append(h.env, "WEEDD_MASTER_CODE_AFTER=1s", "WEEDD_S3_GARBAGE_AFTER=1s")
+	h.env = append(h.env, "WEEDD_MASTER_CODE_AFTER=1s", "WEEDD_S3_GARBAGE_AFTER=1s", "WEEDD_S3_TRASH_FOR=7d") // the trash only gives way
 	h.startWhole()
 	return h
 }
