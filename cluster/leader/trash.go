@@ -72,8 +72,15 @@ func (t *term) claimsOnTrash(adv *adviser, space cluster.ViewSpace, now time.Tim
 	onDisks := func(bytes int64) int64 { return int64(float64(bytes) * diskPerByte) }
 	var lacking int64
 	switch {
-	case v.Repair.Copies > 0: // only the garbage of whole volumes can be freed
-		lacking = placement.RepairShortfall(adv.observed) - space.Freeable - onDisks(c.GarbageBytes)
+	case v.Repair.Copies > 0:
+		shortfall := placement.RepairShortfall(adv.observed)
+		lacking = shortfall - onDisks(s3.Garbage+c.GarbageBytes)
+		// Only whole volumes are compacted, so the garbage may suffice in sum, and yet free too little to go on.
+		step := s3.Disk / trashStepDivisor
+		isStuck := v.Repair.Rate == 0 && !t.roomMaker.hasLatelyRun(now) && onDisks(c.GarbageBytes) < step/2
+		if isStuck && shortfall > space.Freeable {
+			lacking = max(lacking, step)
+		}
 	case knowsAllDisks(v): // free space rises only with compaction, so all garbage counts as free
 		unfreed := max(onDisks(s3.Garbage)-space.Freeable, 0) + onDisks(c.GarbageBytes)
 		free, taken := space.OnDisks(space.Usable)+unfreed, storedOnDisks(v)-space.Freeable-unfreed

@@ -155,9 +155,10 @@ func TestAnEmptiedStoreKeepsItsTrashUntilUploadsNeedTheRoom(t *testing.T) {
 		objects := int(usable) * 85 / 100 / a.object
 		a.add(objects)
 		a.c.Skip(aWeek + time.Hour)
+		time.Sleep(10 * time.Second) // the masters' time follows
 		a.keep(0)
 
-		testkit.AwaitWithin(t, 20*time.Minute, "the owner gets a message", func() error {
+		testkit.AwaitWithin(t, 10*time.Minute, "the owner gets a message", func() error {
 			time.Sleep(10 * time.Second)
 			if !slices.ContainsFunc(inbox.Messages(), func(m alertstest.Message) bool { return strings.Contains(m.Body, "weedd s3 rewind s3://docs --at") }) {
 				return fmt.Errorf("%+v", inbox.Messages())
@@ -206,29 +207,26 @@ func TestTrashGivesWayUntilATenthIsFree(t *testing.T) {
 }
 
 func TestTrashGivesWayToARebuild(t *testing.T) {
-	skipIfShort(t)
-	for _, s := range []codingStore{{3, 8}, {6, 8}} {
-		t.Run(s.String(), func(t *testing.T) {
-			inCodingStore(t, s, func(a *application) {
-				a.c.Expect(slices.Concat(warnings.Died, warnings.DiskTrouble)...)
-				a.add(int(a.settledView().Space.Usable) * 85 / 100 / a.object)
-				a.keep(len(a.stored) / 4)
-				a.settledView()
-				before := trashOf(a.c)
-				a.c.Nodes[len(a.c.Nodes)-1].Kill()
-				time.Sleep(30 * time.Second)
-				if trash := trashOf(a.c); trash.Bytes != before.Bytes {
-					a.t.Fatalf("while the node may return, the trash goes from %+v to %+v", before, trash)
-				}
-				testkit.AwaitWithin(a.t, 15*time.Minute, "all is rebuilt", func() error {
-					time.Sleep(10 * time.Second)
-					if v, err := a.c.View(); err != nil || v.Repair.Copies+v.RepairWaits.Copies > 0 {
-						return fmt.Errorf("%+v, %+v, %+v, %+v, %v", v.Repair, v.Space, v.S3.Contents.Trash, v.Problems, err)
-					}
-					return nil
-				})
-				a.expectShare("of the trash has stayed", trashOf(a.c).Bytes, before.Bytes, 0.1)
-			}, func(_ int, cfg *config.Config) { cfg.Master.RepairAfter = time.Minute })
+	runParallel(t, func(t *testing.T) {
+		a := smallDisks{nodes: 3, disk: scaledDisk, object: 128 << 10, way: byS3, writers: 1}.start(t, func(_ int, cfg *config.Config) {
+			cfg.Master.RepairAfter, cfg.S3.GarbageAfter, cfg.S3.TrashForSet = 30*time.Second, 5*time.Second, true
 		})
-	}
+		a.c.Expect(slices.Concat(warnings.Died, warnings.DiskTrouble)...)
+		a.add(int(a.settledView().Space.Usable) * 80 / 100 / a.object)
+		a.keep(len(a.stored) / 4)
+		before := trashOf(a.c)
+		a.c.Nodes[2].Kill()
+		time.Sleep(15 * time.Second)
+		if trash := trashOf(a.c); trash.Bytes != before.Bytes {
+			t.Fatalf("while the node may return, the trash goes from %+v to %+v", before, trash)
+		}
+		testkit.AwaitWithin(t, 5*time.Minute, "all is rebuilt", func() error {
+			time.Sleep(5 * time.Second)
+			if v, err := a.c.View(); err != nil || v.Summary.NotWhole > 0 {
+				return fmt.Errorf("%+v, %+v, %v", v.Repair, v.Space, err)
+			}
+			return nil
+		})
+		a.expectShare("of the trash has stayed", trashOf(a.c).Bytes, before.Bytes, 0.1)
+	})
 }

@@ -97,7 +97,7 @@ func (r *runner) runMember(ctx context.Context) error {
 	wg.Go(func() { m.Lead(ctx, r.role.termOf(r.founding, m)) })
 	wg.Go(func() { r.role.scrubber.run(ctx, m.DB()) })
 	wg.Go(func() { r.renewCheckpoints(ctx, m) })
-	wg.Go(func() { r.beginSuggestion(m.DB()) })
+	wg.Go(r.beginSuggestion)
 	wg.Go(func() { r.compareTerms(ctx, group) })
 	wg.Go(func() {
 		r.role.losses.run(ctx, r.founding.Store)

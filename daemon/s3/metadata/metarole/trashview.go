@@ -10,15 +10,14 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/s3/metadata"
-	"weedd/daemon/s3/metadata/metadb"
 	"weedd/volume/base/vfs"
 )
 
 const (
 	// listedAccidents is how many accidents the status describes.
 	listedAccidents = 10
-	// suggestionFile is in the directory of a founding without the choice of a trash. It says until when the status
-	// suggests one. The metadata cannot, since that would rule out a downgrade.
+	// suggestionFile is in the directory of a founding. It says until when the status suggests a trash, if the store
+	// has never chosen one. The metadata cannot, since that would rule out a downgrade.
 	suggestionFile = "trash-suggested"
 	suggestFor     = 7 * 24 * time.Hour
 )
@@ -105,12 +104,12 @@ func accidentOf(t metadata.BucketTrash) cluster.S3Accident {
 	}
 }
 
-// beginSuggestion finds out until when the status suggests a trash. That ends a week after this master first ran a
-// build with the trash, on metadata that it had before.
-func (r *runner) beginSuggestion(db *metadb.DB) {
+// beginSuggestion finds out until when the status suggests a trash. That ends a week after this master first ran
+// this founding with a build that has the trash.
+func (r *runner) beginSuggestion() {
 	path := filepath.Join(r.role.dirs.path(dirOf(r.founding)), suggestionFile)
 	var until time.Time
-	if text, _ := os.ReadFile(path); until.UnmarshalText(text) != nil && lacksChoiceOfTrash(db) {
+	if text, _ := os.ReadFile(path); until.UnmarshalText(text) != nil {
 		until = r.role.opts.Clock.Now().Add(suggestFor)
 		if err := vfs.Replace(vfs.OS{}, path, []byte(until.Format(time.RFC3339))); err != nil {
 			r.role.opts.Log.Debug("the trash will be suggested again after the next start", "err", err)
@@ -119,15 +118,4 @@ func (r *runner) beginSuggestion(db *metadb.DB) {
 	r.trash.mu.Lock()
 	defer r.trash.mu.Unlock()
 	r.trash.suggestUntil = until
-}
-
-// lacksChoiceOfTrash reports whether db has a store that has never had the choice of a trash.
-func lacksChoiceOfTrash(db *metadb.DB) bool {
-	rows, err := db.Snapshot()
-	if err != nil { // the member stops at this error, and reports it
-		return false
-	}
-	defer rows.Close()
-	answer, err := metadata.Ask(rows, metadata.Query{Caller: metadata.Caller{Admin: true}, Summary: new(struct{})})
-	return err == nil && answer.Summary.Store != "" && !answer.Summary.Trash.IsChosen
 }
