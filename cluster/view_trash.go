@@ -8,6 +8,9 @@ import (
 // TrashVersion is the protocol version that introduced the trash.
 const TrashVersion = 7
 
+// MassDeletion is the type of the problem of a bucket that has lost most of its older data.
+const MassDeletion = "mass-deletion"
+
 // S3Trash describes the deleted and replaced objects that a rewind can bring back.
 type S3Trash struct {
 	Seconds  int64 `json:"seconds"` // for which they stay; 0 while the trash is off

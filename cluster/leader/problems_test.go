@@ -352,7 +352,7 @@ func valueOfType(t *testing.T, value ast.Expr) string {
 	text := map[string]string{
 		"ProblemNodeDown": cluster.ProblemNodeDown, "ProblemMasterDown": cluster.ProblemMasterDown, "ProblemDiskOutOfUse": cluster.ProblemDiskOutOfUse,
 		"BucketOverdue": cluster.BucketOverdue, "UploadsRefused": cluster.UploadsRefused, "ObjectsLost": cluster.ObjectsLost,
-		"BucketNearQuota": cluster.BucketNearQuota,
+		"BucketNearQuota": cluster.BucketNearQuota, "MassDeletion": cluster.MassDeletion,
 	}[name]
 	if text == "" {
 		t.Fatalf("add cluster.%s here", name)

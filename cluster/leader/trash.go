@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	massDeletion   problemType = "mass-deletion"
+	massDeletion   problemType = cluster.MassDeletion
 	trashWaits     problemType = "trash-waits"
 	trashDisputed  problemType = "trash-disputed"
 	trashSuggested problemType = "trash-suggested"
@@ -72,6 +72,7 @@ func (t *term) claimsOnTrash(adv *adviser, space cluster.ViewSpace, now time.Tim
 	onDisks := func(bytes int64) int64 { return int64(float64(bytes) * diskPerByte) }
 	var lacking int64
 	switch {
+	case mayNodeReturn(adv, now.Sub(t.began)):
 	case v.Repair.Copies > 0:
 		shortfall := placement.RepairShortfall(adv.observed)
 		lacking = shortfall - onDisks(s3.Garbage+c.GarbageBytes)
@@ -95,6 +96,14 @@ func (t *term) claimsOnTrash(adv *adviser, space cluster.ViewSpace, now time.Tim
 		claims.ForUploads = max(s3.Bytes/trashStepDivisor, 1)
 	}
 	return claims
+}
+
+// mayNodeReturn reports whether a node is away, but not yet for so long that it counts as lost. Its volumes may have given
+// up their copies there already. A new leader may not know of it at all.
+func mayNodeReturn(adv *adviser, ledFor time.Duration) bool {
+	patience := adv.settings.WithDefaults().RepairAfter
+	isAway := func(n placement.Node) bool { return !n.Alive && !n.Lost && n.AwayFor <= patience }
+	return slices.ContainsFunc(adv.observed.Nodes, isAway) || ledFor <= patience && adv.view.Summary.NotWhole > 0
 }
 
 // trashForRebuilds returns the room that the trash would give up on the other disks, if one disk died.

@@ -101,7 +101,7 @@ func (k *tracker) list(problems []cluster.ViewProblem) {
 // severityForOwner is higher than the status's where the store works as it should, but its data does not arrive or is gone.
 func severityForOwner(p cluster.ViewProblem) string {
 	switch p.Type {
-	case cluster.UploadsRefused, cluster.ObjectsLost:
+	case cluster.UploadsRefused, cluster.ObjectsLost, cluster.MassDeletion:
 		return cluster.SeverityError
 	case cluster.BucketNearQuota:
 		return cluster.SeverityWarn

@@ -222,7 +222,7 @@ func TestTrashGivesWayToARebuild(t *testing.T) {
 		}
 		testkit.AwaitWithin(t, 5*time.Minute, "all is rebuilt", func() error {
 			time.Sleep(5 * time.Second)
-			if v, err := a.c.View(); err != nil || v.Summary.NotWhole > 0 {
+			if v, err := a.c.View(); err != nil || v.Repair.Copies+v.RepairWaits.Copies > 0 {
 				return fmt.Errorf("%+v, %+v, %v", v.Repair, v.Space, err)
 			}
 			return nil
