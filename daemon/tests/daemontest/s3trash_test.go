@@ -17,8 +17,6 @@ import (
 	"weedd/volume/base/testkit"
 )
 
-const aWeek = 7 * 24 * time.Hour
-
 // trashOf returns the trash once the view has caught up.
 func trashOf(c *daemontest.Cluster) cluster.S3Trash {
 	time.Sleep(6 * time.Second)

@@ -110,7 +110,10 @@ func (r *runner) beginSuggestion() {
 	path := filepath.Join(r.role.dirs.path(dirOf(r.founding)), suggestionFile)
 	var until time.Time
 	if text, _ := os.ReadFile(path); until.UnmarshalText(text) != nil {
-		until = r.role.opts.Clock.Now().Add(suggestFor)
+		cat, _ := r.role.opts.Catalog.Catalog()
+		if cat.Metadata().Opened || r.role.peers.checkVersions(metadata.TrashVersion) != nil { // otherwise it chooses now
+			until = r.role.opts.Clock.Now().Add(suggestFor)
+		}
 		if err := vfs.Replace(vfs.OS{}, path, []byte(until.Format(time.RFC3339))); err != nil {
 			r.role.opts.Log.Debug("the trash will be suggested again after the next start", "err", err)
 		}
