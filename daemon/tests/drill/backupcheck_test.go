@@ -86,7 +86,7 @@ func (w *world) foundAnother(name string, s shape) *world {
 }
 
 func (b *backups) checkRunLocked(run *savedRun, s shape) {
-	s.s3, s.secrets = run.Metadata != nil, b.w.shape.secrets
+	s.s3, s.secrets, s.trash = run.Metadata != nil, b.w.shape.secrets, b.w.shape.trash
 	s.sealed = s.s3 && len(run.Metadata.EncryptionKeys) > 0
 	w, other := b.w, b.w.foundAnother("backup"+run.number(), s)
 	defer other.killAll()

@@ -101,7 +101,7 @@ func (h *host) configure() config.Config {
 		add("code_after = %q\ncode_shards = %q\nbalance = %q", s.codeAfter, s.shards, []string{"on", "on", "off"}[h.reloads%3])
 	}
 	if (h.master || m != nil) && w.hasS3 && !w.lacksPorts {
-		add("[s3]")
+		add("[s3]\ntrash_for = %q", s.trash)
 		if path := h.writeKeyFile(); path != "" {
 			add("encryption_key = %q", path)
 		}

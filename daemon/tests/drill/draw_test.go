@@ -31,14 +31,14 @@ var themes = []theme{
 func draw(seed uint64) story {
 	if seed >= firstMachineSeed {
 		s := addSlowDisks(seed-firstMachineSeed, fillMachine(seed, drawMachine(seed)))
-		return addNeglect(seed-firstMachineSeed, useLongBlobs(seed, s))
+		return addNeglect(seed-firstMachineSeed, addTrash(seed, useLongBlobs(seed, s)))
 	}
 	s := drawFaults(seed)
 	s.steps = addBackups(seed, s.steps)
 	s = addSmallDisks(seed, addTeamSteps(seed, addS3(seed, s)))
 	s = limitOpenFiles(seed, addPairs(seed, addTargets(seed, addEncryption(seed, addAddresses(seed, s)))))
 	s = useDefaultGrowth(seed, addSecretChanges(seed, addRotations(seed, addSiteLosses(seed, addBackupDamage(seed, addKeyLoss(seed, s))))))
-	return addNeglect(seed, useLongBlobs(seed, addSlowDisks(seed, addCustomerKeys(seed, s))))
+	return addNeglect(seed, addTrash(seed, useLongBlobs(seed, addSlowDisks(seed, addCustomerKeys(seed, s)))))
 }
 
 // firstNeglectSeed is the first seed that may leave its faults alone for long enough to be told.

@@ -189,6 +189,7 @@ func shorten(s story, fails func(story) bool) story {
 	try(func(s *story) { s.shape.large = false })
 	try(func(s *story) { s.shape.team = false })
 	try(func(s *story) { s.shape.sealed = false })
+	try(func(s *story) { s.shape.trash = 0 })
 	try(func(s *story) { s.shape.events = false })
 	try(func(s *story) { s.shape.site = "" })
 	try(func(s *story) { s.shape.s3, s.shape.events, s.shape.site = false, false, "" })

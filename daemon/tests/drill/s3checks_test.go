@@ -364,7 +364,7 @@ func (w *world) checkS3Rest() {
 	if w.shape.secrets && w.team.wasPrepared {
 		w.team.at(secretBucket).abortUploads()
 	}
-	if report, _ := w.runS3Check(); w.objects.everForgot && (report.Spared.Blobs > 0 || w.shape.team) { // lifecycle waits for it too
+	if report, _ := w.runS3Check(); w.objects.everForgot && (report.Spared.Blobs > 0 || w.shape.team || w.shape.trash > 0) { // lifecycle and trash wait for it too
 		w.runS3Check("--sweep")
 	}
 	w.team.checkMetadata()

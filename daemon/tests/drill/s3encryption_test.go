@@ -137,12 +137,16 @@ func (w *world) beginSealed() {
 	}
 }
 
-// rotateKey adds a key and uses it, which turns encryption on if it is the first. With an odd pick it goes on to reseal.
-func rotateKey(w *world, _ *host, s step) {
+func (w *world) addEncryptionKey() {
 	if e := &w.encryption; len(e.lines) < mostKeys {
 		e.lines = append(e.lines, keyLine(len(e.lines)))
 	}
 	w.announce()
+}
+
+// rotateKey adds a key and uses it, which turns encryption on if it is the first. With an odd pick it goes on to reseal.
+func rotateKey(w *world, _ *host, s step) {
+	w.addEncryptionKey()
 	w.operator.running.Go(func() {
 		if w.useKey() && s.pick%2 == 1 {
 			w.reseal()

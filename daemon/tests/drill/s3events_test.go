@@ -207,6 +207,9 @@ func (e *events) check() {
 		heard[name] = heard[name][:len(heard[name])] // so that a key without any event is judged too
 	}
 	for name, all := range heard {
+		if name.bucket == trashBucket { // rewinds write there too; see checkReplay
+			continue
+		}
 		writes := e.writes[name]
 		all = slices.DeleteFunc(slices.Clone(all), func(a announcement) bool {
 			return name.bucket == lifecycleBucket && strings.HasPrefix(a.name, "LifecycleExpiration:")
@@ -342,6 +345,9 @@ func (e *events) checkReplay() {
 			v := versionName{objectName{bucket, o.Key}, cmp.Or(string(o.Version), nullID)}
 			if _, isKnown := index[v]; !isKnown && bucket == lifecycleBucket && o.DeleteMarker {
 				e.w.fail(checkEvents, "a lifecycle rule has added the marker %v, and no event says so", v)
+			}
+			if bucket == trashBucket && index[v] != o.ETag && !e.w.objects.hasEverForgotten() { // limit 4
+				e.w.fail(checkEvents, "%v has the ETag %q, and its last event has %q", v, o.ETag, index[v])
 			}
 			delete(index, v)
 		}

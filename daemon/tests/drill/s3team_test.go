@@ -36,13 +36,14 @@ type feature interface {
 	checkRestored(run *savedRun, restored place)
 }
 
-// team is the clients that use versions, locks, lifecycle rules, quotas, policies and a replica.
+// team is the clients that use versions, locks, lifecycle rules, quotas, policies, the trash and a replica.
 type team struct {
 	w         *world
 	random    *rand.Rand // for the goroutine of the steps
 	locks     *lockFeature
 	lifecycle *lifecycleFeature
 	replica   *replicaFeature // nil without a second site
+	trash     *trashFeature   // nil without a trash
 	features  []feature
 
 	isActive      atomic.Bool // the buckets are prepared, and the metadata has not forgotten since
@@ -59,6 +60,10 @@ func newTeam(w *world) *team {
 	}
 	if w.shape.secrets {
 		t.features = append(t.features, &secretFeature{w: w, acked: map[secret]time.Time{}})
+	}
+	if w.shape.trash > 0 {
+		t.trash = &trashFeature{w: w}
+		t.features = append(t.features, t.trash)
 	}
 	if w.shape.site != "" {
 		t.replica = &replicaFeature{w: w}

@@ -39,21 +39,22 @@ type shape struct {
 	shards      string
 	codeAfter   time.Duration
 	repairAfter time.Duration
-	clients     string // what the clients do besides uploads and reads, as in "delete,ttl"
-	tight       bool   // all disks are nearly full when the files are deleted in the end
-	s3          bool   // the masters have the section from the start
-	openFiles   int    // that the volumes of a host keep open; 0 is no limit
-	team        bool   // S3 is also used with versions, locks, lifecycle rules, quotas and policies
-	small       bool   // the disks are small, and volumes and garbage have their default limits
-	large       bool   // each fault meets uploads of long blobs; the clients must not have the habit "chunks"
-	nightly     bool   // a backup and a prune come between a loss of S3 and the advice
-	names       bool   // each host has the setting name
-	tried       bool   // the cluster for the last backup is tried out before the restore
-	sealed      bool   // encryption is on from the start
-	secrets     bool   // some objects are encrypted with keys of their clients
-	events      bool   // all buckets notify a webhook
-	protocol    uint   // that the hosts speak until they are upgraded; 0 is this build's
-	site        string // the hosts of a second cluster, which has a replica and a mirror; "" for none
+	clients     string        // what the clients do besides uploads and reads, as in "delete,ttl"
+	tight       bool          // all disks are nearly full when the files are deleted in the end
+	s3          bool          // the masters have the section from the start
+	openFiles   int           // that the volumes of a host keep open; 0 is no limit
+	team        bool          // S3 is also used with versions, locks, lifecycle rules, quotas and policies
+	small       bool          // the disks are small, and volumes and garbage have their default limits
+	large       bool          // each fault meets uploads of long blobs; the clients must not have the habit "chunks"
+	nightly     bool          // a backup and a prune come between a loss of S3 and the advice
+	names       bool          // each host has the setting name
+	tried       bool          // the cluster for the last backup is tried out before the restore
+	sealed      bool          // encryption is on from the start
+	secrets     bool          // some objects are encrypted with keys of their clients
+	events      bool          // all buckets notify a webhook
+	protocol    uint          // that the hosts speak until they are upgraded; 0 is this build's
+	trash       time.Duration // s3.trash_for; 0 for none
+	site        string        // the hosts of a second cluster, which has a replica and a mirror; "" for none
 }
 
 func (s *shape) flags() *flag.FlagSet {
@@ -85,6 +86,7 @@ func (s *shape) flags() *flag.FlagSet {
 	f.BoolVar(&s.secrets, "secrets", false, "")
 	f.BoolVar(&s.events, "events", false, "")
 	f.UintVar(&s.protocol, "protocol", 0, "")
+	f.DurationVar(&s.trash, "trash", 0, "")
 	f.StringVar(&s.site, "site", "", "")
 	return f
 }

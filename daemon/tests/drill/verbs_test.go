@@ -121,6 +121,11 @@ var verbs = []verb{
 	{"wrong-key", 0, stopped | lacksKey, wrongKey},
 	{"lose-key", 0, 0, loseKey},
 
+	{"rewind-at-release", 0, 0, rewindAtRelease},
+	{"rewind-at-failover", 0, died, rewindAtFailover},
+	{"rewind-during-backup", 0, 0, rewindDuringBackup},
+	{"rewind-during-reseal", 0, 0, rewindDuringReseal},
+
 	{"upset-receiver", 0, 0, upsetReceiver},
 	{"reject-key", 0, 0, rejectKey},
 	{"rotate-secret", 0, 0, rotateSecret},
