@@ -147,7 +147,6 @@ func (t *term) dropFinishedRepairs(v *cluster.View, cat *catalog.Catalog) {
 // dropHopelessEstimate replaces the time left in v.Repair by what the repair waits for, while it cannot end by itself:
 // some volume has no copy to read from, or no place for a new one.
 func dropHopelessEstimate(v *cluster.View) {
-	lacksPlace := func(p cluster.ViewProblem) bool { return isOfType(p, repairStuck, shardsStuck) }
 	switch {
 	case v.Repair.Copies == 0:
 	case slices.ContainsFunc(v.Problems, isUnreadable):
@@ -156,6 +155,8 @@ func dropHopelessEstimate(v *cluster.View) {
 		v.Repair.Seconds, v.Repair.Waits = cluster.UnknownSeconds, "a new disk, or for room"
 	}
 }
+
+func lacksPlace(p cluster.ViewProblem) bool { return isOfType(p, repairStuck, shardsStuck) }
 
 // lacksDisksForWidest reports whether the cluster is one host with fewer working disks than some volume needs.
 func lacksDisksForWidest(v *cluster.View) bool {

@@ -62,7 +62,10 @@ func (s *spaceState) hasWaitingUpload(now time.Time) bool {
 }
 
 // claimsOnTrash says how much of the trash should give way. space is that of the disks, without S3's deleted objects.
-func (t *term) claimsOnTrash(adv *adviser, space cluster.ViewSpace, now time.Time) (claims cluster.TrashSpace) {
+// stuck are the problems of work that does not advance.
+func (t *term) claimsOnTrash(
+	adv *adviser, space cluster.ViewSpace, stuck []cluster.ViewProblem, now time.Time,
+) (claims cluster.TrashSpace) {
 	v := adv.view
 	if v.S3 == nil || v.S3.Contents == nil || v.S3.Contents.Trash.Bytes == 0 || !v.KnowsUsableSpace() {
 		return claims
@@ -78,8 +81,8 @@ func (t *term) claimsOnTrash(adv *adviser, space cluster.ViewSpace, now time.Tim
 		lacking = shortfall - onDisks(s3.Garbage+c.GarbageBytes)
 		// Only whole volumes are compacted, so the garbage may suffice in sum, and yet free too little to go on.
 		step := s3.Disk / trashStepDivisor
-		isStuck := v.Repair.Rate == 0 && !t.roomMaker.hasLatelyRun(now) && onDisks(c.GarbageBytes) < step/2
-		if isStuck && shortfall > space.Freeable {
+		isMakingRoom := t.compactions.isBusy() || t.roomMaker.hasLatelyRun(now) || onDisks(c.GarbageBytes) >= step/2
+		if shortfall > 0 && slices.ContainsFunc(stuck, lacksPlace) && !isMakingRoom {
 			lacking = max(lacking, step)
 		}
 	case knowsAllDisks(v): // free space rises only with compaction, so all garbage counts as free

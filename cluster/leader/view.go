@@ -106,7 +106,7 @@ func (t *term) render(q cluster.ViewQuery) (v cluster.View, repaired []cluster.V
 		paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
 	adv.causes = t.causesOfFullDisks(observed, &v)
 	stalledCopying, stuckConversions := t.fillWork(&adv)
-	v.Space.Trash = t.claimsOnTrash(&adv, withoutDeleted, now)
+	v.Space.Trash = t.claimsOnTrash(&adv, withoutDeleted, slices.Concat(stalledCopying, stuckConversions), now)
 	v.Backup = t.opt.Backup()
 	v.Backup.LostKey = lostKeyOfBackup(v.Backup, v.S3)
 

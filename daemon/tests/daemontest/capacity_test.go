@@ -378,6 +378,11 @@ func (a *application) add(n int) (full bool) {
 
 func TestAStoreHoldsAsMuchAfterAYearOfPruning(t *testing.T) {
 	skipIfShort(t)
+	pruneForAYear(t, 0)
+}
+
+// pruneForAYear replaces a part of a store's objects 52 times. Such a week takes about ten seconds.
+func pruneForAYear(t *testing.T, trashFor time.Duration) {
 	inCodingStore(t, codingStore{6, 8}, func(a *application) {
 		a.c.Expect(warnings.Died...)
 		a.fill()
@@ -405,7 +410,7 @@ func TestAStoreHoldsAsMuchAfterAYearOfPruning(t *testing.T) {
 		a.expectRoomForLocks()
 		a.t.Logf("%d volumes, and %d when new", len(a.c.AwaitWhole().Volumes), volumesWhenNew)
 		a.checkObjects()
-	}, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter, cfg.S3.TrashForSet = 5*time.Second, true })
+	}, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter, cfg.S3.TrashFor = 5*time.Second, trashFor })
 }
 
 func TestAFullStoreWithoutAutomaticCompactionSaysSo(t *testing.T) {

@@ -2,7 +2,10 @@
 
 package daemontest_test
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // Disks of 512 MiB have all settings at their defaults. The cases run one at a time, because their disks
 // are in memory.
@@ -28,3 +31,5 @@ func TestFaultsOnSmallDisks(t *testing.T) {
 		t.Run(d.String(), d.keepsItsPromise)
 	}
 }
+
+func TestYearWithATrashOfAWeek(t *testing.T) { pruneForAYear(t, 10*time.Second) }

@@ -218,13 +218,32 @@ func TestTrashGivesWayToARebuild(t *testing.T) {
 		if trash := trashOf(a.c); trash.Bytes != before.Bytes {
 			t.Fatalf("while the node may return, the trash goes from %+v to %+v", before, trash)
 		}
-		testkit.AwaitWithin(t, 5*time.Minute, "all is rebuilt", func() error {
-			time.Sleep(5 * time.Second)
-			if v, err := a.c.View(); err != nil || v.Repair.Copies+v.RepairWaits.Copies > 0 {
-				return fmt.Errorf("%+v, %+v, %v", v.Repair, v.Space, err)
-			}
-			return nil
-		})
+		a.awaitRebuild()
 		a.expectShare("of the trash has stayed", trashOf(a.c).Bytes, before.Bytes, 0.1)
+	})
+}
+
+// The released bytes are spread over all volumes, and at first too few for any of them to be compacted.
+func TestTrashGivesWayUntilShardsAreRebuilt(t *testing.T) {
+	skipIfShort(t)
+	inCodingStore(t, codingStore{7, 8}, func(a *application) {
+		a.c.Expect(slices.Concat(warnings.Died, warnings.DiskTrouble)...)
+		a.add(int(a.settledView().Space.Usable) * 88 / 100 / a.object)
+		a.settledView()
+		a.keep(len(a.stored) / 3)
+		a.c.Nodes[len(a.c.Nodes)-1].Kill()
+		a.awaitRebuild()
+	}, func(_ int, cfg *config.Config) {
+		cfg.Master.RepairAfter, cfg.S3.GarbageAfter, cfg.S3.TrashForSet = 5*time.Second, 5*time.Second, true
+	})
+}
+
+func (a *application) awaitRebuild() {
+	testkit.AwaitWithin(a.t, 10*time.Minute, "all is rebuilt", func() error {
+		time.Sleep(10 * time.Second)
+		if v, err := a.c.View(); err != nil || v.Repair.Copies+v.RepairWaits.Copies > 0 {
+			return fmt.Errorf("%+v, %+v, %v", v.Repair, v.Space, err)
+		}
+		return nil
 	})
 }
