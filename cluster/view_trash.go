@@ -54,6 +54,9 @@ func (s NamesState) WantedTrash() (seconds int64, isSet, isAgreed bool) {
 	for _, m := range s.Members {
 		seconds, isSet = max(seconds, m.TrashSeconds), isSet || m.SetsTrash
 	}
-	differs := func(m NamesMember) bool { return m.ID != "" && (!m.SetsTrash || m.TrashSeconds != seconds) }
+	differs := func(m NamesMember) bool {
+		hasNoSay := m.ID == "" || m.Alive && m.S3 == "" // it is no master, or one without [s3]
+		return !hasNoSay && (!m.SetsTrash || m.TrashSeconds != seconds)
+	}
 	return seconds, isSet, isSet && !slices.ContainsFunc(s.Members, differs)
 }

@@ -170,3 +170,23 @@ func TestTheTrashIsShownEmptiedAndTurnedOff(t *testing.T) {
 		}
 	})
 }
+
+// Delete markers put nothing into the trash, but a lifecycle rule may take what they hide.
+func TestTheWarningOfALossInABucketWithVersionsEndsByItsAdvice(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newAccidentHost(t, metadata.VersioningEnabled)
+		for i := range 100 {
+			h.s3("PUT", fmt.Sprint("/photos/", i), "one of many")
+		}
+		good := h.folder("")
+		h.skipStoreTime(8 * 24 * time.Hour)
+		for line := range strings.Lines(good) {
+			h.s3("DELETE", "/photos/"+strings.Fields(line)[0], "")
+		}
+		preview := strings.TrimPrefix(h.c.AwaitProblemOfType("mass-deletion").Command, "weedd ")
+		h.run(0, lastRewind(t, h.run(0, preview+h.master)), "changed 103 keys")
+		h.wantFolder("", good)
+		time.Sleep(2 * time.Minute)
+		wantNoProblem(t, h.c, "mass-deletion")
+	})
+}

@@ -100,7 +100,7 @@ type trashLoop struct {
 func (l *trashLoop) step(ctx context.Context, isPoll bool) error {
 	l.isShort = false
 	summary, err := l.store.summary(ctx)
-	if err != nil || summary.Trash.Usage.Rows == 0 {
+	if err != nil || !summary.Trash.IsChosen { // even without rows a brake may be due, since delete markers remove nothing
 		return err
 	}
 	excess, forUploads := l.claims(ctx, summary)
@@ -158,18 +158,9 @@ func (l *trashLoop) claims(ctx context.Context, s metadata.Summary) (excess, for
 	return l.excess, l.uploadStep
 }
 
-func (l *trashLoop) readTrashes(ctx context.Context) error {
-	l.trashes = nil
-	for page := new(metadata.Page); ; page.After = l.trashes[len(l.trashes)-1].Bucket {
-		a, err := l.store.ask(ctx, metadata.Query{Trashes: page})
-		if err != nil {
-			return err
-		}
-		l.summary, l.trashes = a.Summary, append(l.trashes, a.Trashes...)
-		if !a.More {
-			return nil
-		}
-	}
+func (l *trashLoop) readTrashes(ctx context.Context) (err error) {
+	l.trashes, l.summary, err = metadata.AllTrashes(ctx, l.store.ask)
+	return err
 }
 
 // now returns the time that the next command will have.
