@@ -107,7 +107,7 @@ func (v View) DiskWording() *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-const mountFormerDisk = "mount a disk that had it at a free path of the key disks, even one that was replaced or removed (weedd server needs a restart with that path added), and see the status again"
+const mountFormerDisk = "mount a disk that had it at a free path of the setting disks, even one that was replaced or removed (weedd server needs a restart with that path added), and see the status again"
 
 // adviceForDisks has pairs: advice for hosts, and what takes its place if the cluster is the disks of one host.
 var adviceForDisks = []string{

@@ -25,7 +25,7 @@ func newDiskRescueCommand() *cobra.Command {
 		Use:   "rescue PATH",
 		Short: "Take back the data that only a replaced or removed disk has",
 		Long: `Copy the volumes and shards that no disk of the store has from a disk that was replaced or
-removed, and use them again. Mount it at a free path of the key disks first. It is only
+removed, and use them again. Mount it at a free path of the setting disks first. It is only
 read, and does not become part of the store. Each disk that gets data pauses for a moment.
 Shards that its volumes also need are taken from other such disks that are mounted.
 
@@ -47,7 +47,7 @@ up to date, so try the disks themselves first.` + diskHelp,
 func checkExamined(disks []cluster.HostDisk, path string) error {
 	i := slices.IndexFunc(disks, func(d cluster.HostDisk) bool { return d.Path == path })
 	if i < 0 {
-		return fmt.Errorf("weedd has not looked at %s; mount the disk at a free path of the key disks, or of the command line of weedd server, and run this again once weedd disk list shows it", path)
+		return fmt.Errorf("weedd has not looked at %s; mount the disk at a free path of the setting disks, or of the command line of weedd server, and run this again once weedd disk list shows it", path)
 	}
 	if d := disks[i]; slices.Contains([]cluster.DiskState{cluster.DiskFailing, cluster.DiskHanging, cluster.DiskDead, cluster.DiskMissing}, d.State) {
 		return errors.New(d.Fault())

@@ -265,7 +265,7 @@ func (r *rewindResult) failure() error {
 	case failed > 0:
 		return fmt.Errorf("%s cannot be brought back", volume.Count(failed, "key"))
 	case r.Examined == 0:
-		return fmt.Errorf("%s has no versions; a prefix must end with a slash", r.URL)
+		return fmt.Errorf("%s has no versions, and nothing in the trash; a prefix must end with a slash", r.URL)
 	}
 	return nil
 }
