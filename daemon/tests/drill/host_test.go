@@ -178,6 +178,9 @@ func (h *host) start() {
 	}
 	if h.w.shape.small {
 		o.MinFree = smallMinFree
+		if h.w.shape.machine && h.w.shape.trash > 0 { // or its tiny volumes would be mostly padding (limit 21)
+			o.ShardBlock = smallShardBlock
+		}
 	}
 	h.process, h.retry = daemontest.Launch(cfg, o, processLog{h.w.journal, h.String()}, logFormat()), time.Time{}
 }

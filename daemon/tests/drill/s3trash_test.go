@@ -40,7 +40,6 @@ const (
 func addTrash(seed uint64, s story) story {
 	r := rand.New(rand.NewPCG(seed, 105))
 	switch {
-	case s.shape.small && s.shape.machine: // see "What the drill leaves out"
 	case s.usesS3() && s.shape.small:
 		s.shape.trash = day
 	case s.usesS3() && r.IntN(3) == 0:

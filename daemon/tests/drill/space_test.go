@@ -12,9 +12,10 @@ import (
 
 // With -small, a disk and the space that weedd leaves free are a 32nd of the least that the promise covers.
 const (
-	smallDisk    = diskSize / 32
-	smallMinFree = 64 << 20 / 32
-	pieceSize    = chunkSize - 1000
+	smallDisk       = diskSize / 32
+	smallMinFree    = 64 << 20 / 32
+	smallShardBlock = 1 << 20 / 32
+	pieceSize       = chunkSize - 1000
 	// roomLimit is how long a writer may have to wait for room.
 	roomLimit = time.Minute
 	// smallMachineDisk has volumes of just under 4 MiB. Shards grow by whole MiB, so smaller ones would gain nothing.
