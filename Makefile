@@ -183,7 +183,8 @@ drill: ## whole daemons in fake time: seeded stories of clients, operators and f
 	$(GO) test -tags e2e -count 1 -timeout 45m ./daemon/tests/drill
 
 year: ## restic backs up and prunes on a host with small disks in memory; E2E_WEEKS (52), E2E_DISKS (6), E2E_DISK_MIB (768)
-	$(GO) test -tags e2e -v -timeout 0 -count 1 -run TestYear -p 1 ./daemon/tests/e2e/ $(CLUSTERS)
+	$(GO) test -tags e2e -v -timeout 0 -count 1 -run TestYear ./daemon/tests/e2e/
+	$(GO) test -tags e2e -v -timeout 0 -count 1 -run TestYear ./daemon/tests/daemontest/
 
 first-copy: ## fill new hosts with disks until they refuse; E2E_DISKS ('4 6'), E2E_DISK_MIB (8192), E2E_CLIENTS ('8 64'); needs root, and room for the disks
 	$(GO) test -tags e2e -v -timeout 0 -count 1 -run TestFirstCopy ./daemon/tests/e2e/
