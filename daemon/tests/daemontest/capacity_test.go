@@ -39,6 +39,7 @@ func (s codingStore) start(t *testing.T, change ...func(int, *config.Config)) *a
 	d.hasOwnMasters, d.minFree, d.shardBlock, d.rate = true, codingDisk/28, 4<<10, 2<<20
 	return d.start(t, slices.Insert(change, 0, func(_ int, cfg *config.Config) {
 		cfg.Master.CodeAfter, cfg.Master.RequireTwoCopies, cfg.Master.CodeShards = time.Hour, true, config.Shards{Data: 4, Parity: 2}
+		cfg.S3.TrashFor = 0 // what is deleted becomes garbage at once, unless a test asks for a trash
 		if d.survivesTwo {
 			cfg.Master = cfg.Master.SurvivingTwo()
 		}

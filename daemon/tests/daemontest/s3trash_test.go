@@ -234,7 +234,7 @@ func TestTrashGivesWayUntilShardsAreRebuilt(t *testing.T) {
 		a.c.Nodes[len(a.c.Nodes)-1].Kill()
 		a.awaitRebuild()
 	}, func(_ int, cfg *config.Config) {
-		cfg.Master.RepairAfter, cfg.S3.GarbageAfter, cfg.S3.TrashForSet = 5*time.Second, 5*time.Second, true
+		cfg.Master.RepairAfter, cfg.S3.GarbageAfter, cfg.S3.TrashFor = 5*time.Second, 5*time.Second, time.Hour
 	})
 }
 
