@@ -141,6 +141,9 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 	case compactable > 0:
 		c.what = fmt.Sprintf("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(compactable))
 		c.passing, c.advice = true, "wait"
+	case objects.Trash.Bytes > 0 && s.LacksCopies:
+		c.what = fmt.Sprintf("the %s in the trash of S3 cannot be freed while a copy is down", cluster.Bytes(objects.Trash.Bytes))
+		c.advice = "bring back or replace what is down; or add a disk or a volume server"
 	case t.canTrashGiveWay(&objects) && !hasMuchBlockedGarbage(s):
 		c.what = fmt.Sprintf("room is coming: the trash of S3 has %s, and gives way to uploads",
 			cluster.Bytes(objects.Trash.Bytes))

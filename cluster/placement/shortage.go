@@ -26,6 +26,8 @@ type Shortage struct {
 	Disk    volume.DiskReport
 	Stored  int64     // bytes of all copies on its file system
 	Garbage []Garbage // of the volumes there that are worth a compaction, the most first
+	// LacksCopies says that nearly all data there is in volumes that lack a copy. Deleting that frees no room.
+	LacksCopies bool
 }
 
 // Garbage is the garbage of one volume.
@@ -69,11 +71,24 @@ func Shortages(v View, settings Settings, threshold float64) (out []Shortage) {
 			}
 			if d.Full || d.FreeB < shortBelow(d, largestCompaction) {
 				garbage := c.garbageOf(copiesHere, d, settings, threshold)
-				out = append(out, Shortage{Node: s.ID, Disk: d, Stored: storedBytes, Garbage: garbage})
+				out = append(out, Shortage{Node: s.ID, Disk: d, Stored: storedBytes, Garbage: garbage,
+					LacksCopies: c.mostlyLackCopies(copiesHere)})
 			}
 		}
 	}
 	return out
+}
+
+// mostlyLackCopies reports whether over seven eighths of these bytes are in volumes that lack a copy.
+func (c *candidates) mostlyLackCopies(copies []storedCopy) bool {
+	var all, whole int64
+	for _, held := range copies {
+		all += held.report.OnDisk()
+		if !c.lacksCopiesToCompact(held.vol) {
+			whole += held.report.OnDisk()
+		}
+	}
+	return 8*whole < all
 }
 
 // shortBelow returns the free bytes below which d is short of space, if its largest compaction writes so many.

@@ -247,3 +247,14 @@ func (a *application) awaitRebuild() {
 		return nil
 	})
 }
+
+func TestTheStatusPromisesNoRoomFromTrashThatLacksACopy(t *testing.T) {
+	inScaledCluster(t, 2, byS3, func(a *application) {
+		a.fill()
+		a.c.Nodes[1].Kill()
+		a.keep(a.half())
+		a.awaitProblem("disk-full", "cannot be freed while a copy is down")
+		a.c.Nodes[1].Start()
+		a.awaitUpload()
+	})
+}
