@@ -265,7 +265,7 @@ var keys = []key{
 	{name: "s3.garbage_after", min: int64(time.Second), max: int64(24 * time.Hour), field: func(c *Config) any { return &c.S3.GarbageAfter },
 		doc: "How long the bytes of a replaced or deleted object are kept for downloads that have begun. A\ndownload that takes longer is broken off. If you set this and not trash_for, the store has no\ntrash. Use the same value on every master."},
 	{name: "s3.trash_for", max: int64(365 * 24 * time.Hour), sample: `"7d"`, field: func(c *Config) any { return &c.S3.TrashFor },
-		doc: "How long \"weedd s3 rewind\" can bring back what was deleted or replaced, while there is room; \"0\" for\nno trash. Without this key a new store has 7 days, and an existing one keeps what it has. A trash\nrules out a downgrade to 0.6.0. Use the same value on every master."},
+		doc: "How long \"weedd s3 rewind\" can bring back what was deleted or replaced, while there is room; \"0\" for\nno trash. Without this key a new store has 7 days, and an existing one keeps what it has,\nunless garbage_after is set. A trash rules out a downgrade to 0.6.0. Use the same value on every master."},
 }
 
 // diskKeys are the keys of one [[volume.disks]].

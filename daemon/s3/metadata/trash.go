@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 )
@@ -18,10 +19,15 @@ type Trash struct {
 	Since    time.Time     // what was removed before is not in it; zero if it is as old as the first bucket
 	Usage    TrashUsage
 	Returns  int64 // how many versions have ever come back
+	// Lasts is the last For above 0. So what is in the trash when it is turned off stays for its time.
+	Lasts time.Duration
 }
 
 // IsOn reports whether removed versions go to the trash.
 func (t Trash) IsOn() bool { return t.For > 0 }
+
+// IsUsable reports whether a rewind may find something in the trash.
+func (t Trash) IsUsable() bool { return t.IsOn() || t.Usage.Rows > 0 }
 
 // TrashUsage counts what is in a trash.
 type TrashUsage struct {
@@ -130,6 +136,7 @@ func (s *state) setTrash(keep time.Duration) error {
 		s.Trash.Since = s.Now
 	}
 	s.Trash.IsChosen, s.Trash.For = true, keep
+	s.Trash.Lasts = cmp.Or(keep, s.Trash.Lasts)
 	return nil
 }
 
@@ -148,10 +155,12 @@ func (t *BucketTrash) missesUpTo(removed time.Time) {
 	}
 }
 
-// keepsTrash reports whether the present command puts what it removes from b into the trash. A rewind does so even in a
-// bucket whose trash is off (rule N19). An import only removes what it has brought, and its source has that.
+// keepsTrash reports whether the present command puts what it removes from b into the trash. An admin's rewind does so
+// even if the trash was turned off (rule N19). An import only removes what it has brought, and its source has that.
 func (w *writer) keepsTrash(b *bucket) bool {
-	return w.state.Trash.IsOn() && (!b.NoTrash || w.rewinds) && !b.Import.IsOpen()
+	isOn := w.state.Trash.IsOn() && !b.NoTrash
+	isRewound := w.rewinds && w.who.Admin && w.state.Trash.Lasts > 0
+	return (isOn || isRewound) && !b.Import.IsOpen()
 }
 
 // trashOf returns the description of a bucket's trash, for changing it. saveTrashes writes it at the end of the entry.

@@ -113,6 +113,9 @@ func (w *writer) countChange(b *bucket, was, is *object) {
 		return
 	}
 	age := max(now.Sub(was.Modified), now.Sub(was.written()))
+	if was.Origin != 0 { // a rewind has renewed its date, and the job that deleted it may run again
+		age = max(age, olderDataAge)
+	}
 	t.Burst.extend(was.Size, age, now)
 	t.Burst.vote(w.remover, max(was.Size, 1))
 	if t.Burst.Deficit >= t.Today.Largest.Deficit {

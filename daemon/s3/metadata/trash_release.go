@@ -25,7 +25,7 @@ type TrashKind uint8
 
 // The kinds.
 const (
-	ExpiredTrash  TrashKind = iota // that is older than Trash.For, and that no brake keeps
+	ExpiredTrash  TrashKind = iota // that is older than Trash.Lasts, and that no brake keeps
 	UnbrakedTrash                  // of any age; the oldest first
 	AnyTrash                       // the newest first, so that an intruder's junk goes before what he has destroyed
 )
@@ -65,7 +65,7 @@ func releaseTrash(w *writer, c *Command) (result Result, _ error) {
 		isEnough := result.Released.Bytes >= want.Bytes && result.Released.RowBytes >= want.RowBytes
 		switch want.Of {
 		case ExpiredTrash:
-			return now.Sub(removed) >= w.state.Trash.For && !of.Brake.Keeps(removed, now)
+			return now.Sub(removed) >= w.state.Trash.Lasts && !of.Brake.Keeps(removed, now)
 		case UnbrakedTrash:
 			return !isEnough && !of.Brake.Keeps(removed, now)
 		}
@@ -136,7 +136,7 @@ func (r *reader) orderedTrash(bucket string, row, value []byte) *trashed {
 	return &trashed{need[trashedRow](r, trashKey(bucket, key, ref)), bucket, key, ref}
 }
 
-// emptyTrash releases a page of the rows in a scope. That answers the brake's warning, and for a whole bucket lifts the brake.
+// emptyTrash releases a page of the rows in a scope. For a whole bucket, that lifts the brake and ends its warning.
 func emptyTrash(w *writer, bucket string, c *EmptyTrash) (result Result) {
 	of := w.trashOf(bucket)
 	for row, value := range w.between(c.rows(bucket)) {
@@ -148,11 +148,8 @@ func emptyTrash(w *writer, bucket string, c *EmptyTrash) (result Result) {
 		result.NextKey, result.NextRef = t.key, t.ref
 		result.Released.Add(w.release(t))
 	}
-	isWhole := c.TrashScope == TrashScope{}
-	if isWhole {
+	if isWhole := (c.TrashScope == TrashScope{}); isWhole {
 		of.Brake = Brake{}
-	}
-	if isWhole || of.Brake.Warns(w.state.Now) {
 		of.answerBrake(w.state.Now)
 	}
 	return result

@@ -394,3 +394,35 @@ func TestTheBrakeCountsTheRewindOfAKey(t *testing.T) {
 	l.must(hiding)
 	equal(t, l.ask(metadata.Query{Trashes: &metadata.Page{}}).Trashes[0].Today.Lost, metadata.Amount{Objects: 1, Bytes: 10})
 }
+
+func TestATrashThatIsTurnedOffKeepsWhatItHasForItsTime(t *testing.T) {
+	l := newTrashLab(t)
+	l.trashEach("a", "b")
+	good := l.now.Add(-1)
+	l.must(changeTrash(metadata.ChangeTrash{KeepFor: new(time.Duration(0))}))
+	l.trashEach("c")
+	l.must(releasing(metadata.ExpiredTrash, 0))
+	equal(t, l.trashedKeys(), []string{"a", "b"})
+	equal(t, l.must(l.returning(l.histories(good)[1])).Refused, nil)
+	l.pass(trashWeek)
+	l.must(releasing(metadata.ExpiredTrash, 0))
+	equal(t, l.summary().Trash.IsUsable(), false)
+}
+
+func TestOnlyEmptyingAllOfItsTrashEndsTheWarningOfABucket(t *testing.T) {
+	l := newTrashLab(t)
+	l.trashEach("a", "b")
+	l.must(changeTrash(metadata.ChangeTrash{SetBrake: &metadata.SetBrake{Until: l.now.Add(trashWeek), Accident: metadata.Accident{Began: l.now}}}))
+	for _, scope := range []metadata.TrashScope{{Prefix: "a", Exact: true}, {}} {
+		l.must(changeTrash(metadata.ChangeTrash{Empty: &metadata.EmptyTrash{TrashScope: scope}}))
+		equal(t, l.ask(metadata.Query{Trashes: &metadata.Page{}}).Trashes[0].Brake.Warns(l.now), scope.Exact)
+	}
+}
+
+func TestTheBrakeCountsWhatHasReturnedAsOlderData(t *testing.T) {
+	l := newTrashLab(t)
+	l.trashEach("a")
+	l.must(l.returning(l.histories(l.now.Add(-1))[0]))
+	l.must(l.delete("a"))
+	equal(t, l.ask(metadata.Query{Trashes: &metadata.Page{}}).Trashes[0].Today.Lost, metadata.Amount{Objects: 1, Bytes: 10})
+}

@@ -108,7 +108,7 @@ func (s server) endOfTrash(ctx context.Context) (end time.Time, _ error) {
 		for _, t := range a.Trashes {
 			page.After = t.Bucket
 			if t.Usage.Objects > 0 {
-				end = slices.MaxFunc([]time.Time{end, t.Newest.Add(a.Summary.Trash.For), t.Brake.Until}, time.Time.Compare)
+				end = slices.MaxFunc([]time.Time{end, t.Newest.Add(a.Summary.Trash.Lasts), t.Brake.Until}, time.Time.Compare)
 			}
 		}
 		if !a.More {

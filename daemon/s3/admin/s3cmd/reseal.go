@@ -149,7 +149,7 @@ func (r *resealing) run(ctx context.Context, store admincall.Client) error {
 		case summary.ActiveKey == r.result.Key && summary.Trash.Returns == returns:
 			return nil
 		}
-		returns, r.result.TrashBytes, r.hasTrash = summary.Trash.Returns, 0, summary.Trash.IsOn()
+		returns, r.result.TrashBytes, r.hasTrash = summary.Trash.Returns, 0, summary.Trash.IsUsable()
 		r.result.Key, r.result.Failed, r.refused = summary.ActiveKey, bulk.Missing{}, map[metadata.ContentID]bool{}
 		if err := r.pass(ctx, summary); err != nil {
 			if ctx.Err() != nil {

@@ -30,10 +30,10 @@ func newTrashCommand() *cobra.Command {
 What is deleted, overwritten or expired stays there for s3.trash_for, while the store has
 room. "weedd s3 rewind" brings it back. No access key can see or empty the trash.
 
---empty erases it, after a question. No rewind brings that back. It also ends the status's
-warning that a bucket has lost most of its data. To remove the bytes from the disks too,
-wait for s3.garbage_after, and then run "weedd s3 compact". Backups and replicas keep
-their copies.` + adminHelp,
+--empty erases it, after a question. No rewind brings that back. For a whole bucket, it
+also ends the status's warning that the bucket has lost most of its data. To remove the
+bytes from the disks too, wait for s3.garbage_after, and then run "weedd s3 compact".
+Backups and replicas keep their copies.` + adminHelp,
 		Example: `  weedd s3 trash
   weedd s3 trash s3://photos/2026/
   weedd s3 trash s3://photos/passport.jpg --empty

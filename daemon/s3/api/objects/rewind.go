@@ -150,7 +150,7 @@ func (w *rewinder) readStore() error {
 		return err
 	}
 	w.began, w.activeKey = answer.Summary.Now, answer.Summary.ActiveKey
-	w.hasTrash = answer.Summary.Trash.IsOn()
+	w.hasTrash = answer.Summary.Trash.IsUsable()
 	if w.began.Nanosecond() == 0 { // it must not come back as an At that covers its whole second
 		w.began = w.began.Add(time.Nanosecond)
 	}

@@ -90,7 +90,8 @@ func (l losses) accident() metadata.Accident {
 	if hadBegun || first.Largest.Deficit > burst.Deficit {
 		burst = first.Largest
 	}
-	of := metadata.Amount{Objects: l.before.Objects, Bytes: l.before.Bytes}
+	// A restore may have brought the older data since.
+	of := metadata.Amount{Objects: max(l.before.Objects, l.lost.Objects), Bytes: max(l.before.Bytes, l.lost.Bytes)}
 	lost := metadata.Amount{ // without the young objects that have only come and gone
 		Objects: min(l.lost.Objects+max(l.dropped.Objects-l.added.Objects, 0), of.Objects),
 		Bytes:   min(l.lost.Bytes+max(l.dropped.Bytes-l.added.Bytes, 0), of.Bytes),

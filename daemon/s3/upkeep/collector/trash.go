@@ -201,7 +201,7 @@ func (l *trashLoop) hasUnbraked(t metadata.BucketTrash) bool {
 // expire releases what is older than the store keeps it. That pauses after a recovery.
 func (l *trashLoop) expire(ctx context.Context) (sum metadata.TrashUsage, _ error) {
 	for _, t := range l.trashes {
-		if l.summary.IsRecovered() || !l.hasUnbraked(t) || l.now().Sub(t.Oldest) < l.summary.Trash.For {
+		if l.summary.IsRecovered() || !l.hasUnbraked(t) || l.now().Sub(t.Oldest) < l.summary.Trash.Lasts {
 			continue
 		}
 		for isDue := true; isDue; {
