@@ -103,6 +103,9 @@ func upgrading(t *testing.T, binary string) {
 	}
 }
 
+// trashSuggestion is in the note that the status of an upgraded store has for a week.
+const trashSuggestion = "can now keep deleted objects in a trash"
+
 // upgradingFrom replaces the program on one node after another, under load at all three:
 // first by this build, then by the released one again. One volume is in shards, if the release
 // knows them. If it knows S3, that is under load too, and each build restores a backup of the other.
@@ -192,7 +195,7 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 				refusesEncryptedBackup(t, released, binary, nodes[0])
 				isRefused(t, nodes[0], "weedd finalize", "s3", "watch", "released")
 			}
-			if oldest := awaitWhole(t, nodes[0]).Oldest; oldest.Protocol == 0 || oldest.Protocol > release.Protocol {
+			if oldest := awaitWhole(t, nodes[0], trashSuggestion).Oldest; oldest.Protocol == 0 || oldest.Protocol > release.Protocol {
 				t.Fatalf("nothing new was used, but the oldest release is %s", oldest)
 			}
 		}
@@ -204,7 +207,7 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 	if objects != nil && release.Protocol < cluster.JournalVersion {
 		finalizing(t, nodes, binary, objects)
 	}
-	var excused []string
+	excused := []string{trashSuggestion}
 	if release.Number == "0.2.0" { // limit 26
 		excused = append(excused, "/aside/cold0_")
 	}
@@ -234,7 +237,7 @@ func finalizing(t *testing.T, nodes [3]*node, binary string, objects *releasedOb
 		n.start()
 		awaitReady(t, n)
 	}
-	awaitWhole(t, nodes[0])
+	awaitWhole(t, nodes[0], trashSuggestion)
 	if _, status, _ := tool(t, binary, "status", "--master", nodes[0].master()); !strings.Contains(status, "weedd finalize") || slices.ContainsFunc(nodes[:], hasJournal) {
 		t.Fatalf("a master has a journal before weedd finalize, or the status does not name that:\n%s", status)
 	}
