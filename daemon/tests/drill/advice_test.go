@@ -141,7 +141,7 @@ const marker = "/.weedd-disk"
 
 // accepted reports whether an operator would live with a problem.
 func (w *world) accepted(p cluster.ViewProblem) bool {
-	return slices.Contains([]string{"single-copies", "names-on-one-host", "masters-on-one-host", "bucket-near-quota", "disk-unused"}, p.Type) || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
+	return slices.Contains([]string{"single-copies", "names-on-one-host", "masters-on-one-host", "bucket-near-quota", "disk-unused", "trash-suggested"}, p.Type) || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
 }
 
 // startForgotten starts the hosts that the status cannot know of, such as new ones, and reports

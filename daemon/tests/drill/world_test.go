@@ -204,7 +204,8 @@ func (w *world) awaitFounding() {
 		w.sleep(time.Second)
 		view, healthy := w.operator.status("--whole")
 		view.Problems = slices.DeleteFunc(view.Problems, func(p cluster.ViewProblem) bool {
-			return p.Type == "names-on-one-host" || p.Type == "masters-on-one-host" || p.Type == "upgrade-awaited" && w.shape.protocol > 0
+			awaitsUpgrade := p.Type == "upgrade-awaited" || p.Type == "trash-waits"
+			return p.Type == "names-on-one-host" || p.Type == "masters-on-one-host" || awaitsUpgrade && w.shape.protocol > 0
 		})
 		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 && (!w.hasS3 || w.metadataState().Phase == cluster.NamesOpen) {
 			if w.hasS3 && w.shape.sealed {
