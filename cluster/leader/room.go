@@ -125,7 +125,8 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 		objects = *s3.Contents
 	}
 	compactable := compactableBytes(s)
-	otherBytes, othersTakeMuch := otherFilesOn(s)
+	otherBytes := bytesOfOtherFiles(s)
+	othersTakeMuch := otherBytes >= int64(s.Disk.AllB/4) || haveOthersEatenReserve(s)
 	c := fullCause{at: placement.Location{Node: s.Node, Dir: s.Disk.Dir}, advice: freeSpaceAdvice}
 	switch work := t.roomMaker.current(); {
 	case work.IsComing() && compactable == 0:
@@ -144,6 +145,10 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 	case objects.Trash.Bytes > 0 && s.LacksCopies:
 		c.what = fmt.Sprintf("the %s in the trash of S3 cannot be freed while a copy is down", cluster.Bytes(objects.Trash.Bytes))
 		c.advice = "bring back or replace what is down; or add a disk or a volume server"
+	case objects.Trash.Bytes > 0 && haveOthersEatenReserve(s):
+		c.what = fmt.Sprintf("the %s in the trash of S3 cannot be freed, because a compaction needs some room first",
+			cluster.Bytes(objects.Trash.Bytes))
+		c.advice = adviseFreeing(missingRoom(s.Disk), s.Disk)
 	case t.canTrashGiveWay(&objects) && !hasMuchBlockedGarbage(s):
 		c.what = fmt.Sprintf("room is coming: the trash of S3 has %s, and gives way to uploads",
 			cluster.Bytes(objects.Trash.Bytes))
@@ -201,14 +206,16 @@ func (t *term) adviseCompactionByHand(hasBuckets bool) string {
 	return advice
 }
 
-// otherFilesOn returns the bytes of the files on a disk that are no volumes. takeMuch says that they are worth naming
-// as a cause. They are if they fill a quarter of the disk. They also are if over half of the space that should stay
-// free is gone, and removing them would give the disk the room that it lacks.
-func otherFilesOn(s placement.Shortage) (bytes int64, takeMuch bool) {
+// bytesOfOtherFiles returns the bytes of the files on a disk that are no volumes.
+func bytesOfOtherFiles(s placement.Shortage) int64 {
 	used := int64(s.Disk.AllB - min(s.Disk.FreeB, s.Disk.AllB))
-	bytes = used - s.Stored
-	haveEatenReserve := s.Disk.FreeB < s.Disk.MinFreeB/2 && bytes >= missingRoom(s.Disk)
-	return bytes, bytes >= int64(s.Disk.AllB/4) || haveEatenReserve
+	return used - s.Stored
+}
+
+// haveOthersEatenReserve reports whether over half of the space that should stay free is gone, and removing the files
+// that are no volumes would give the disk the room that it lacks.
+func haveOthersEatenReserve(s placement.Shortage) bool {
+	return s.Disk.FreeB < s.Disk.MinFreeB/2 && bytesOfOtherFiles(s) >= missingRoom(s.Disk)
 }
 
 // missingRoom returns how much a full disk lacks to take new files. With that much, any of its volumes can be
@@ -225,10 +232,7 @@ func describeStuckGarbage(s placement.Shortage) (what, advice string) {
 	if easiest.Lacks == 0 { // the obstacle is something other than space
 		return what, fmt.Sprintf("remove that cause; weedd explain %d has the details", id)
 	}
-	// The amounts get a margin, because they are shown rounded, and deletions write records too.
-	withMargin := func(bytes int64) string { return cluster.Bytes(bytes + bytes/16) }
-	advice = fmt.Sprintf("free %s on the disk of %s, or enlarge it by that much, and do the same for any other full disk",
-		withMargin(max(missingRoom(s.Disk), easiest.Lacks)), s.Disk.Dir)
+	advice = adviseFreeing(max(missingRoom(s.Disk), easiest.Lacks), s.Disk)
 	if !volume.IsReserved(easiest.Volume.Entry.Spec.Collection) { // a client of S3 cannot choose the volume
 		advice += fmt.Sprintf("; or delete %s more from volume %d", withMargin(easiest.Lacks), id)
 	}
@@ -236,6 +240,14 @@ func describeStuckGarbage(s placement.Shortage) (what, advice string) {
 		"; or add a disk of twice its size to volume.disks, restart weedd there, and run weedd drain %s %s",
 		volume.ShellQuote(string(easiest.At.Node)), volume.ShellQuote(easiest.At.Dir))
 }
+
+func adviseFreeing(bytes int64, d volume.DiskReport) string {
+	return fmt.Sprintf("free %s on the disk of %s, or enlarge it by that much, and do the same for any other full disk",
+		withMargin(bytes), d.Dir)
+}
+
+// withMargin shows a little more than bytes, because the figure is rounded, and deletions write records too.
+func withMargin(bytes int64) string { return cluster.Bytes(bytes + bytes/16) }
 
 // forecastLag is how long it may take until the leader knows of garbage, or of the room that it has left.
 const forecastLag = 4 * time.Second

@@ -260,17 +260,22 @@ func TestTheAdviceFreesAStoreWhoseReservesAnotherProgramHasTaken(t *testing.T) {
 			a.t.Errorf("the refusal has taken %v", took)
 		}
 
-		var mebibytes float64
-		if _, err := fmt.Sscanf(p.First, "free %f MiB", &mebibytes); err != nil || strings.Contains(p.First, "from volume") {
-			a.t.Fatalf("the advice is %q", p.First)
-		}
 		for _, n := range disks {
-			n.Disk.SetSize(sizes[n] + int64(mebibytes*(1<<20)))
+			n.Disk.SetSize(sizes[n] + a.bytesToFree(p))
 		}
 		a.settledView()
 		a.awaitUpload()
 		a.checkObjects()
 	})
+}
+
+// bytesToFree reads the amount from the advice for a full disk with objects of S3.
+func (a *application) bytesToFree(p cluster.ViewProblem) int64 {
+	var mebibytes float64
+	if _, err := fmt.Sscanf(p.First, "free %f MiB", &mebibytes); err != nil || strings.Contains(p.First, "from volume") {
+		a.t.Fatalf("the advice is %q", p.First)
+	}
+	return int64(mebibytes * (1 << 20))
 }
 
 func TestDisksWithoutHolesPromiseOnlyCopies(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"weedd/daemon/tests/daemontest"
 	"weedd/daemon/tests/warnings"
 	"weedd/volume/base/testkit"
+	"weedd/volume/base/vfs"
 )
 
 // trashOf returns the trash once the view has caught up.
@@ -245,6 +246,29 @@ func (a *application) awaitRebuild() {
 			return fmt.Errorf("%+v, %+v, %v", v.Repair, v.Space, err)
 		}
 		return nil
+	})
+}
+
+func TestTrashIsNeitherPromisedNorWastedWhileAnotherProgramFillsTheDisk(t *testing.T) {
+	inScaledCluster(t, 1, byS3, func(a *application) {
+		a.c.Expect(warnings.DiskTrouble...)
+		a.add(int(a.settledView().Space.Usable) / 2 / a.object)
+		a.keep(len(a.stored) / 2)
+		before, disk := trashOf(a.c), a.c.Nodes[0].Disk
+		if err := vfs.Write(disk, "/other", make([]byte, scaledDisk-disk.Used()-64<<10)); err != nil {
+			a.t.Fatal(err)
+		}
+		p := a.awaitProblem("uploads-refused", "may belong to another program")
+		for range 10 {
+			if !a.add(1) {
+				a.t.Fatal("the full disk has taken an upload")
+			}
+			time.Sleep(10 * time.Second)
+		}
+		// A tenth of the store is to be free, and half of what it has is trash.
+		a.expectShare("of the trash has stayed", trashOf(a.c).Bytes, before.Bytes, 0.65)
+		disk.SetSize(scaledDisk + a.bytesToFree(p))
+		a.awaitUpload()
 	})
 }
 
