@@ -17,6 +17,7 @@ const MaxReleases = 500
 type ReleaseTrash struct {
 	Of TrashKind
 	// It releases at least so many bytes, and so many bytes of rows, if there are. ExpiredTrash ignores both.
+	// For Bytes alone it spares what a backup holds, since that would free nothing.
 	Bytes, RowBytes int64
 }
 
@@ -61,30 +62,41 @@ func releaseTrash(w *writer, c *Command) (result Result, _ error) {
 		return Result{}, err
 	}
 	of := w.trashOf(c.Bucket.Name)
+	sparesHeld := want.Of != ExpiredTrash && want.RowBytes <= 0
+	isHeld := func(removed time.Time) bool { return sparesHeld && w.state.keeps(removed) }
 	isWanted := func(removed time.Time) bool {
 		isEnough := result.Released.Bytes >= want.Bytes && result.Released.RowBytes >= want.RowBytes
 		switch want.Of {
 		case ExpiredTrash:
 			return now.Sub(removed) >= w.state.Trash.Lasts && !of.Brake.Keeps(removed, now)
 		case UnbrakedTrash:
-			return !isEnough && !of.Brake.Keeps(removed, now)
+			return !isEnough && !isHeld(removed) && !of.Brake.Keeps(removed, now)
 		}
-		return !isEnough
+		return !isEnough && !isHeld(removed)
 	}
 	rows, scanStart := oldestTrash(w.reader, of), &of.Oldest
-	if want.Of == AnyTrash {
+	skipsHeld := want.Of == AnyTrash && isHeld(of.Newest) && !isHeld(of.Oldest)
+	switch {
+	case skipsHeld:
+		older := *of
+		older.Newest = w.state.heldSince().Add(-time.Nanosecond)
+		rows, scanStart = newestTrash(w.reader, &older), new(time.Time)
+	case want.Of == AnyTrash:
 		rows, scanStart = newestTrash(w.reader, of), &of.Newest
 	}
 	for t := range rows {
 		*scanStart = t.ref.Removed // so the next scan crosses no tombstones
 		if !isWanted(t.ref.Removed) {
-			break
+			return result, nil
 		}
 		result.More = result.Released.Rows == MaxReleases
 		if result.More {
-			break
+			return result, nil
 		}
 		result.Released.Add(w.release(t))
+	}
+	if skipsHeld && of.Usage.Rows > 0 { // only what is held is left
+		of.Oldest = w.state.heldSince()
 	}
 	return result, nil
 }

@@ -226,8 +226,31 @@ func TestABackupHoldsWhatWasRemovedAfterItBeganAndNothingOlder(t *testing.T) {
 	l.pass(time.Second)
 	l.must(metadata.Command{Caller: admin, Hold: &metadata.Hold{ID: "backup", For: 24 * time.Hour}})
 	l.trashEach("during")
-	l.must(releasing(metadata.UnbrakedTrash, 20))
+	l.must(changeTrash(metadata.ChangeTrash{Empty: &metadata.EmptyTrash{}}))
 	equal(t, []int64{l.summary().Garbage, int64(len(l.garbage()))}, []int64{2, 1})
+}
+
+func TestWhatABackupHoldsDoesNotGiveWayForItsBytes(t *testing.T) {
+	for _, kind := range []metadata.TrashKind{metadata.UnbrakedTrash, metadata.AnyTrash} {
+		l := newTrashLab(t)
+		l.trashEach("before1", "before2")
+		l.pass(time.Second)
+		l.must(metadata.Command{Caller: admin, Hold: &metadata.Hold{ID: "backup", For: 24 * time.Hour}})
+		l.trashEach("during")
+		isAllHeld := func() bool {
+			a := l.ask(metadata.Query{Trashes: &metadata.Page{}})
+			return a.Summary.HoldsAll(a.Trashes[0])
+		}
+		l.must(releasing(kind, 1))
+		equal(t, isAllHeld(), false)
+		for range 2 {
+			l.must(releasing(kind, 1000))
+			equal(t, l.trashedKeys(), []string{"during"})
+			equal(t, isAllHeld(), true)
+		}
+		l.must(changeTrash(metadata.ChangeTrash{Release: &metadata.ReleaseTrash{Of: kind, RowBytes: 1}}))
+		equal(t, l.trashedKeys(), nil)
+	}
 }
 
 func TestABrakeKeepsTrashUntilNothingElseIsLeft(t *testing.T) {
