@@ -116,8 +116,8 @@ func (l *trashLoop) step(ctx context.Context, isPoll bool) error {
 	before := l.summary.Trash.Usage
 	expired, expiryErr := l.expire(ctx) // its failure must not hold up uploads
 	room, err := l.giveWay(ctx, forRoom, metadata.ReleaseTrash{Bytes: excess - expired.Bytes})
-	if err == nil {
-		_, err = l.giveWay(ctx, forUpload, metadata.ReleaseTrash{Bytes: forUploads - expired.Bytes - room.Bytes})
+	if freed := expired.Bytes + room.Bytes; err == nil && !mayBeEnough(freed, forUploads) {
+		_, err = l.giveWay(ctx, forUpload, metadata.ReleaseTrash{Bytes: forUploads - freed})
 	}
 	if limit := l.RowLimit(); err == nil && limit > 0 {
 		_, err = l.giveWay(ctx, forRows, metadata.ReleaseTrash{RowBytes: before.RowBytes - expired.RowBytes - room.RowBytes - limit})
@@ -127,6 +127,10 @@ func (l *trashLoop) step(ctx context.Context, isPoll bool) error {
 	}
 	return cmp.Or(err, expiryErr)
 }
+
+// mayBeEnough reports whether so many freed bytes are worth a try of the waiting uploads, before more of a step goes.
+// A trickle is not, or it would hold the uploads up for ever.
+func mayBeEnough(freed, step int64) bool { return freed > step/8 }
 
 // claims returns how many bytes are to go now for a tenth of free room or for rebuilds, and how many for waiting
 // uploads. A claim counts only once it has lasted for releaseLag, since the masters learn late of garbage and of room.
@@ -141,7 +145,8 @@ func (l *trashLoop) claims(ctx context.Context, s metadata.Summary) (excess, for
 		l.busyAt = now
 	}
 	l.excess = min(cmp.Or(l.excess, claim.Excess), claim.Excess)
-	goesFirst := claim.ForUploads > 0 && s.GarbageBytes > min(claim.ForUploads, firstStep)/2 && !view.S3.Contents.GarbageHeld
+	hasGarbage := mayBeEnough(s.GarbageBytes, min(claim.ForUploads, firstStep)) && !view.S3.Contents.GarbageHeld
+	goesFirst := claim.ForUploads > 0 && hasGarbage
 	if goesFirst {
 		l.busyAt, l.uploadAt = now, now
 	}
@@ -224,16 +229,22 @@ func (l *trashLoop) release(ctx context.Context, reason, bucket string, r metada
 
 // giveWay releases so many bytes, or bytes of rows, before their time. It goes on with braked trash, unless it is only for room.
 func (l *trashLoop) giveWay(ctx context.Context, reason string, want metadata.ReleaseTrash) (sum metadata.TrashUsage, _ error) {
+	var unbraked int64 // of the bytes in sum
 	for sum.Bytes < want.Bytes || sum.RowBytes < want.RowBytes {
 		t, kind := l.next(reason)
-		if t == nil {
+		canBrakedWait := reason == forUpload && mayBeEnough(unbraked, want.Bytes)
+		if t == nil || kind == metadata.AnyTrash && canBrakedWait {
 			break
 		}
-		result, err := l.release(ctx, reason, t.Bucket, metadata.ReleaseTrash{Of: kind, Bytes: want.Bytes - sum.Bytes, RowBytes: want.RowBytes - sum.RowBytes})
+		rest := metadata.ReleaseTrash{Of: kind, Bytes: want.Bytes - sum.Bytes, RowBytes: want.RowBytes - sum.RowBytes}
+		result, err := l.release(ctx, reason, t.Bucket, rest)
 		if err != nil {
 			return sum, err
 		}
 		sum.Add(result.Released)
+		if kind == metadata.UnbrakedTrash {
+			unbraked += result.Released.Bytes
+		}
 		t.Usage.Bytes -= result.Released.Bytes
 		t.Usage.RowBytes -= result.Released.RowBytes
 		if result.Released.Rows == 0 { // the store has judged otherwise

@@ -169,8 +169,9 @@ func TestChurnSparesBrakedTrash(t *testing.T) {
 
 		l.fill("cache", 10)()
 		l.fill("photos", 30)()
-		l.claim(cluster.TrashSpace{ForUploads: 40 * blobSize})
+		l.claim(cluster.TrashSpace{ForUploads: 10 * blobSize})
 		l.wantTrash("after an upload has waited", "cache", 0)
+		l.claim(cluster.TrashSpace{ForUploads: 30 * blobSize})
 		l.wantTrash("after an upload has waited", "photos", 200)
 		l.claim(cluster.TrashSpace{ForUploads: blobSize})
 		l.wantTrash("after one more has", "photos", 199)
@@ -178,6 +179,27 @@ func TestChurnSparesBrakedTrash(t *testing.T) {
 			l.t.Errorf("the junk of %v has stayed", newest)
 		}
 	})
+}
+
+func TestBrakedTrashGoesOnlyIfOtherTrashHasNotHelped(t *testing.T) {
+	for name, c := range map[string]struct {
+		junk   int
+		claims cluster.TrashSpace
+		left   int64
+	}{
+		"a third of a step":        {10, cluster.TrashSpace{ForUploads: 30 * blobSize}, 200},
+		"the same, for a tenth":    {10, cluster.TrashSpace{ForUploads: 30 * blobSize, Excess: 30 * blobSize}, 200},
+		"a trickle of little junk": {1, cluster.TrashSpace{ForUploads: 30 * blobSize}, 171},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inTrashLab(t, func(l *trashLab) {
+				l.destroyPhotos()
+				l.fill("cache", c.junk)()
+				l.claim(c.claims)
+				l.wantTrash("after one step", "photos", c.left)
+			})
+		})
+	}
 }
 
 func TestTrashThatABackupHoldsIsNotReleasedInVain(t *testing.T) {
