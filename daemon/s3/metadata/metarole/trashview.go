@@ -2,6 +2,7 @@ package metarole
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -64,22 +65,19 @@ func (m *trashMonitor) complete(c *cluster.S3Contents, rows metadata.Reader, s *
 }
 
 // read returns the descriptions of the buckets' trashes.
-func (m *trashMonitor) read(rows metadata.Reader, s *metadata.Summary) (all []metadata.BucketTrash) {
+func (m *trashMonitor) read(rows metadata.Reader, s *metadata.Summary) []metadata.BucketTrash {
 	m.mu.Lock()
 	last, isRecent := m.trashes, m.index == s.Index || time.Now().Before(m.expires)
 	m.mu.Unlock()
 	if isRecent || !s.Trash.IsChosen {
 		return last
 	}
-	for page := new(metadata.Page); ; page.After = all[len(all)-1].Bucket {
-		answer, err := metadata.Ask(rows, metadata.Query{Caller: metadata.Caller{Admin: true}, Trashes: page})
-		if err != nil {
-			return last // the error stops the member
-		}
-		all = append(all, answer.Trashes...)
-		if !answer.More {
-			break
-		}
+	all, _, err := metadata.AllTrashes(context.Background(), func(_ context.Context, q metadata.Query) (metadata.Answer, error) {
+		q.Caller.Admin = true
+		return metadata.Ask(rows, q)
+	})
+	if err != nil {
+		return last // the error stops the member
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
