@@ -124,6 +124,9 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 	if s3 != nil && s3.Contents != nil {
 		objects = *s3.Contents
 	}
+	if s.OfS3 < missingRoom(s.Disk) || s.OfS3 == 0 { // not even all of the trash could free this disk
+		objects.Trash = cluster.S3Trash{}
+	}
 	compactable := compactableBytes(s)
 	otherBytes := bytesOfOtherFiles(s)
 	othersTakeMuch := otherBytes >= int64(s.Disk.AllB/4) || haveOthersEatenReserve(s)

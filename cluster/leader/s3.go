@@ -61,6 +61,7 @@ func s3Problems(v *cluster.View) []cluster.ViewProblem {
 	problems = append(problems, targetProblems(s.Targets)...)
 	if s.Contents != nil {
 		problems = append(problems, accidentProblems(s.Contents.Trash)...)
+		problems = append(problems, brakedTrashProblems(v)...)
 		problems = append(problems, trashChoiceProblems(v)...)
 		problems = append(problems, s3ContentsProblems(v)...)
 		problems = append(problems, encryptionProblems(s.NamesState)...)

@@ -58,6 +58,30 @@ var s3Cases = []problemCase{
 			began := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 			s.Contents.Trash.Accidents, s.Contents.Trash.Largest = 1, []cluster.S3Accident{{Bucket: "logs", Began: began, By: "key app", LostObjects: 900, OfObjects: 1000}}
 		})},
+	{is: "trash-in-the-way", says: "leave no room for the trash of other buckets", cause: func(t *testing.T) (*lab, func()) {
+		l, s := grown(t, 0, "a"), wholeS3()
+		l.reports("a", func(r *volume.Report) {
+			r.Disks[0].AllB, r.Disks[0].FreeB = 100<<30, 5<<30
+			r.Copies[0].Dir, r.Copies[0].Size = r.Disks[0].Dir, 95<<30
+		})
+		s.Contents.Trash = cluster.S3Trash{Bytes: 50 << 30, BrakedBytes: 50 << 30}
+		l.setS3(s)
+		return l, func() { l.setS3(wholeS3()); l.reports("a", nil) }
+	}},
+	{is: "uploads-refused", when: "by a disk that has none of the trash", says: "no compaction would help", cause: func(t *testing.T) (*lab, func()) {
+		l, s := grown(t, 0, "a"), wholeS3()
+		l.garbage = 0.3
+		l.elect()
+		l.reports("a", func(r *volume.Report) {
+			r.Disks[0].Full, r.Disks[0].Fenced = true, "no room"
+			for i := range r.Copies {
+				r.Copies[i].NoRoom = true
+			}
+		})
+		s.Contents.Trash.Bytes = 50 << 30
+		l.setS3(s)
+		return l, func() { l.setS3(wholeS3()); l.reports("a", nil) }
+	}},
 	{is: "trash-suggested", says: `set s3.trash_for = "7d"`, cause: withS3(func(s *cluster.ViewS3) { s.Contents.Trash.IsSuggested = true })},
 	{is: "trash-disputed", says: "keeps one of 7d: m1:9333 has no setting, m2:9333 asks for none", cause: withS3(func(s *cluster.ViewS3) {
 		s.Contents.Trash.Seconds, s.Members[1].SetsTrash = 7*86400, true

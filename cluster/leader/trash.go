@@ -14,6 +14,7 @@ import (
 
 const (
 	massDeletion   problemType = cluster.MassDeletion
+	trashInTheWay  problemType = "trash-in-the-way"
 	trashWaits     problemType = "trash-waits"
 	trashDisputed  problemType = "trash-disputed"
 	trashSuggested problemType = "trash-suggested"
@@ -148,6 +149,22 @@ func accidentProblems(trash cluster.S3Trash) (problems []cluster.ViewProblem) {
 		problems = append(problems, withFirstStep(p, "see them with weedd s3 trash"))
 	}
 	return problems
+}
+
+// brakedTrashProblems reports that the store needs the room of trash which gives way only to uploads.
+func brakedTrashProblems(v *cluster.View) []cluster.ViewProblem {
+	trash := v.S3.Contents.Trash
+	unbraked := trash.Bytes - trash.BrakedBytes
+	if trash.BrakedBytes == 0 || v.Space.Trash.Excess <= unbraked {
+		return nil
+	}
+	const kept = "%s of trash stay for 30 days after a large loss, and "
+	p := infoProblem(trashInTheWay, kept+"leave no room for the trash of other buckets", cluster.Bytes(trash.BrakedBytes))
+	if v.Repair.Copies > 0 {
+		p = warnProblem(trashInTheWay, kept+"take the room that a rebuild needs", cluster.Bytes(trash.BrakedBytes))
+	}
+	return []cluster.ViewProblem{withFirstStep(p, "weedd s3 trash names the buckets; bring back what you need of each, "+
+		"and erase the rest with weedd s3 trash s3://BUCKET --empty; or add a disk")}
 }
 
 // trashChoiceProblems says why the store has not the trash that the masters ask for, or suggests one.

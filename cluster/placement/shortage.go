@@ -25,6 +25,7 @@ type Shortage struct {
 	Node    volume.NodeID
 	Disk    volume.DiskReport
 	Stored  int64     // bytes of all copies on its file system
+	OfS3    int64     // the part of that in volumes of S3
 	Garbage []Garbage // of the volumes there that are worth a compaction, the most first
 	// LacksCopies says that nearly all data there is in volumes that lack a copy. Deleting that frees no room.
 	LacksCopies bool
@@ -71,12 +72,21 @@ func Shortages(v View, settings Settings, threshold float64) (out []Shortage) {
 			}
 			if d.Full || d.FreeB < shortBelow(d, largestCompaction) {
 				garbage := c.garbageOf(copiesHere, d, settings, threshold)
-				out = append(out, Shortage{Node: s.ID, Disk: d, Stored: storedBytes, Garbage: garbage,
-					LacksCopies: c.mostlyLackCopies(copiesHere)})
+				out = append(out, Shortage{Node: s.ID, Disk: d, Stored: storedBytes, OfS3: bytesOfS3(copiesHere),
+					Garbage: garbage, LacksCopies: c.mostlyLackCopies(copiesHere)})
 			}
 		}
 	}
 	return out
+}
+
+func bytesOfS3(copies []storedCopy) (bytes int64) {
+	for _, held := range copies {
+		if volume.IsReserved(held.vol.Entry.Spec.Collection) {
+			bytes += held.report.OnDisk()
+		}
+	}
+	return bytes
 }
 
 // mostlyLackCopies reports whether over seven eighths of these bytes are in volumes that lack a copy.
