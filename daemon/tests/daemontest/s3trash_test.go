@@ -2,6 +2,7 @@ package daemontest_test
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -118,6 +119,21 @@ func TestTheSuccessorOfALostStoreHasNoTrash(t *testing.T) {
 	})
 }
 
+func TestAStoreThatIsTakenOverHasNoTrash(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		c := daemontest.Start(t, 1, daemontest.WithS3, fewVolumes)
+		c.Expect(warnings.StateLost...)
+		n := c.Nodes[0]
+		putPublicObject(t, c, n, "open")
+		n.Stop()
+		takeoverWipe(c, n.Config.Data)
+		n.Start()
+		takeoverDo(c, 1)
+		c.AwaitMetadata()
+		wantTrashFor(t, c, "after the takeover", 0)
+	})
+}
+
 func TestExpiredTrashIsNotOverdueGarbage(t *testing.T) {
 	inScaledCluster(t, 1, byS3, func(a *application) {
 		a.add(3)
@@ -187,6 +203,23 @@ func TestAnEmptiedStoreKeepsItsTrashUntilUploadsNeedTheRoom(t *testing.T) {
 	})
 }
 
+func TestAnEmptiedStoreIsWhollyRewoundADayLater(t *testing.T) {
+	inScaledCluster(t, 1, byS3, func(a *application) {
+		a.add(int(a.settledView().Space.Usable) * 85 / 100 / a.object)
+		stored, before := maps.Clone(a.stored), time.Now().Format(time.RFC3339)
+		time.Sleep(time.Minute)
+		a.keep(0)
+		a.c.Skip(24 * time.Hour)
+		time.Sleep(2 * time.Minute)
+		rewind := a.c.Weedd("s3 rewind s3://docs --apply --at " + before + " --master " + a.node(0).Self.MasterHTTP)
+		if err := rewind.Want(0, fmt.Sprintf("changed %d keys, and copied 0 B", len(stored))); err != nil {
+			a.t.Fatal(err)
+		}
+		a.stored = stored
+		a.checkObjects()
+	})
+}
+
 func TestTrashGivesWayUntilATenthIsFree(t *testing.T) {
 	inScaledCluster(t, 1, byS3, func(a *application) {
 		usable := a.settledView().Space.Usable
@@ -221,6 +254,31 @@ func TestTrashGivesWayToARebuild(t *testing.T) {
 		}
 		a.awaitRebuild()
 		a.expectShare("of the trash has stayed", trashOf(a.c).Bytes, before.Bytes, 0.1)
+	})
+}
+
+func TestTheAdviceFreesARebuildFromTheTrashOfAnAccident(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		a := smallDisks{nodes: 3, disk: scaledDisk, object: 64 << 10, way: byS3, writers: 1}.start(t, func(_ int, cfg *config.Config) {
+			cfg.Master.RepairAfter, cfg.S3.GarbageAfter, cfg.S3.TrashForSet = 30*time.Second, 5*time.Second, true
+		})
+		a.c.Expect(slices.Concat(warnings.Died, warnings.DiskTrouble)...)
+		a.add(int(a.settledView().Space.Usable) * 80 / 100 / a.object)
+		a.c.Skip(aWeek + time.Hour)
+		time.Sleep(10 * time.Second) // the masters' time follows
+		a.keep(len(a.stored) / 4)
+		a.awaitProblem("mass-deletion", "docs")
+		before := trashOf(a.c)
+		a.c.Nodes[2].Kill()
+		a.awaitProblem("trash-in-the-way", "take the room that a rebuild needs")
+		if trash := trashOf(a.c); trash.Bytes != before.Bytes {
+			t.Fatalf("the trash has gone from %+v to %+v", before, trash)
+		}
+		if err := a.c.Weedd("s3 trash s3://docs --empty --yes --master "+a.node(0).Self.MasterHTTP).Want(0, "erased"); err != nil {
+			t.Fatal(err)
+		}
+		a.awaitRebuild()
+		wantNoProblem(t, a.c, "trash-in-the-way")
 	})
 }
 
@@ -270,6 +328,22 @@ func TestTrashIsNeitherPromisedNorWastedWhileAnotherProgramFillsTheDisk(t *testi
 		disk.SetSize(scaledDisk + a.bytesToFree(p))
 		a.awaitUpload()
 	})
+}
+
+func TestSlowingUploadsForShardsReleasesNoTrash(t *testing.T) {
+	skipIfShort(t)
+	inCodingStore(t, codingStore{3, 8}, func(a *application) {
+		usable := a.settledView().Space.Usable
+		a.add(int(usable) / 10 / a.object)
+		a.keep(0)
+		before := trashOf(a.c)
+		if a.add(int(usable) * 7 / 10 / a.object) {
+			a.t.Fatal("an upload was refused")
+		}
+		if after := trashOf(a.c); after.Bytes != before.Bytes || after.Bytes == 0 {
+			a.t.Errorf("the trash has gone from %+v to %+v", before, after)
+		}
+	}, func(_ int, cfg *config.Config) { cfg.S3.TrashFor, cfg.Volume.RepairRate = aWeek, 512<<10 })
 }
 
 func TestTheStatusPromisesNoRoomFromTrashThatLacksACopy(t *testing.T) {

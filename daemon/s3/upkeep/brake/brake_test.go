@@ -101,6 +101,16 @@ func TestAnAccidentIsToldFromThePrunesBeforeIt(t *testing.T) {
 	}
 }
 
+// The bucket was empty when the day began, and a restore has brought objects with old dates since.
+func TestAnAccidentNeverHasLostMoreThanThereWas(t *testing.T) {
+	now := time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
+	all := metadata.Amount{Objects: 300, Bytes: 300 * mib}
+	set := brake.Decide(metadata.BucketTrash{Today: metadata.DayOfLosses{Day: now.Truncate(day), Lost: all}}, now)
+	if set == nil || set.Accident.Lost != all || set.Accident.Of != all {
+		t.Fatalf("%+v", set)
+	}
+}
+
 func TestAnAccidentThatGoesOnTheNextDayBeganOnTheFirst(t *testing.T) {
 	l := newLabWithPhotos(t)
 	l.wantBrake(byOther, func() {
