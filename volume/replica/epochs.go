@@ -86,6 +86,14 @@ func lastRecordEpoch(epochs []volume.EpochStart, end int64) volume.Epoch {
 	return newestEpoch(epochs[:i+1])
 }
 
+// WrittenIn returns volume.CopyReport.WrittenIn for a copy with these epochs and this end.
+func WrittenIn(epochs []volume.EpochStart, end int64) volume.Epoch {
+	if last := lastRecordEpoch(epochs, end); last != newestEpoch(epochs) {
+		return last
+	}
+	return 0
+}
+
 // validEpochs reports whether a received list can be a list of epochs: epochs
 // rise, and no start lies before the first record.
 func validEpochs(epochs []volume.EpochStart) bool {

@@ -158,9 +158,7 @@ func (r *Replica) Report() volume.CopyReport {
 		Epoch: r.core.Epoch(), Generation: r.core.Generation(), Leads: r.acceptsWritesLocked(), Committed: r.core.Committed(),
 		ReadOnly: r.core.Entry().State == volume.StateReadOnly, Contests: r.core.Contests(), EntryVersion: r.core.Entry().Version,
 	}.With(stats)
-	if last := lastRecordEpoch(r.core.epochs, rep.Size); last != rep.Epoch {
-		rep.WrittenIn = last
-	}
+	rep.WrittenIn = WrittenIn(r.core.epochs, rep.Size)
 	if e := r.core.Entry(); e.Decided() { // after a change of the replication, the files may still have the old one
 		rep.Spec.Placement = e.Spec.Placement
 	}

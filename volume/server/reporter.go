@@ -151,6 +151,7 @@ func (rp *reporter) besideReport(id volume.ID) *volume.CopyReport {
 func idleCopyReport(v *store.Volume) volume.CopyReport {
 	rep := volume.CopyReport{Volume: v.ID(), Copy: v.CopyID(), Spec: v.Spec(), State: volume.CopyHealthy, Epoch: store.NewestEpoch(v), Generation: store.NewestGeneration(v),
 		Committed: v.Committed()}.With(v.Stats())
+	rep.WrittenIn = replica.WrittenIn(v.Epochs(), rep.Size)
 	if err := v.Failed(); err != nil {
 		rep.State, rep.Reason = volume.CopyFailed, err.Error()
 	}
