@@ -163,16 +163,24 @@ func (p *planner) bestPromotable(vol *Volume) volume.NodeID {
 
 // hasMore reports whether copy a certainly has data that copy b lacks.
 func hasMore(a, b *volume.CopyReport) bool {
-	onlyAHasFiles := a.Files > 0 && b.Files == 0
+	onlyAHasRecords := hasRecords(a) && !hasRecords(b)
 	committedBeyondB := a.Generation == b.Generation && a.Committed > b.Size
-	return onlyAHasFiles || committedBeyondB
+	return onlyAHasRecords || committedBeyondB
 }
 
-// isNewer reports whether copy a has later writes than b. The epoch decides only if neither has more, because a
-// joining copy has the newest epoch before it has any data.
+// hasRecords reports whether the copy in r is not empty. Files does not tell, since it leaves out pending records:
+// after a crash, all that came after the last checkpoint is pending, though it may have been acknowledged (rule R4).
+func hasRecords(r *volume.CopyReport) bool { return r.Size > superBlockSize }
+
+// isNewer reports whether copy a has later writes than b. If neither certainly has more, their last records decide.
+// Their epochs only break a tie, because a joining copy has the newest epoch before it has any data.
 func isNewer(a, b *volume.CopyReport) bool {
 	if hasMore(a, b) != hasMore(b, a) {
 		return hasMore(a, b)
 	}
-	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Size, b.Size)) > 0
+	return cmp.Or(
+		cmp.Compare(epochOfLastRecord(a), epochOfLastRecord(b)),
+		cmp.Compare(a.Size, b.Size),
+		cmp.Compare(a.Epoch, b.Epoch),
+	) > 0
 }

@@ -58,10 +58,14 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 // describePromotion says what is lost if e continues with the copy c, and without the copies in sync on these nodes.
 func describePromotion(e *volume.Entry, c reportedCopy, abandoned []volume.NodeID) string {
 	node, r := c.holder.Node, c.report
+	files := volume.Count(r.Files-r.Deleted, "file")
+	if r.Committed < r.Size && hasRecords(r) {
+		files += " and further writes that are not counted yet"
+	}
 	why := fmt.Sprintf(
 		"the copy on node %s continues with the data it has: %s, %d bytes, from epoch %d (the newest is %d). "+
 			"Writes and deletes made after it fell behind are lost",
-		node, volume.Count(r.Files-r.Deleted, "file"), r.Size, r.Epoch, e.Epoch)
+		node, files, r.Size, r.Epoch, e.Epoch)
 	if slices.Contains(e.InSync, c.holder) { // then the caller has listed its node too
 		abandoned = slices.DeleteFunc(abandoned, func(n volume.NodeID) bool { return n == node })
 	}

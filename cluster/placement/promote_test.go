@@ -89,6 +89,12 @@ func TestTheCopyWithTheLatestWritesIsAdvised(t *testing.T) {
 			report{Epoch: 2, Generation: 1, Files: 9, Size: 900, Committed: 900}, report{Epoch: 4, Generation: 2, Size: 8}},
 		"the other has joined halfway": {
 			report{Epoch: 2, Generation: 2, Files: 9, Size: 900, Committed: 900}, report{Epoch: 4, Generation: 2, Files: 4, Size: 400, Committed: 400}},
+		"it has crashed before its first checkpoint": {
+			report{Epoch: 4, Generation: 2, Size: 900, Committed: 8}, report{Epoch: 4, Generation: 2, Files: 4, Size: 400, Committed: 400}},
+		"it has crashed so, and the other has only begun to join": {
+			report{Epoch: 2, Generation: 1, Size: 900, Committed: 8}, report{Epoch: 4, Generation: 2, Size: 8, Committed: 8}},
+		"it has crashed, and the other has joined halfway in a later epoch": {
+			report{Epoch: 2, Generation: 2, Files: 3, Size: 900, Committed: 300}, report{Epoch: 4, WrittenIn: 2, Generation: 2, Files: 4, Size: 400, Committed: 400}},
 		"the other is longer by writes that were never acknowledged": {
 			report{Epoch: 4, Generation: 2, Files: 5, Size: 500, Committed: 500}, report{Epoch: 2, Generation: 2, Files: 9, Size: 900, Committed: 400}},
 		"the other has missed a compaction": {
@@ -104,6 +110,19 @@ func TestTheCopyWithTheLatestWritesIsAdvised(t *testing.T) {
 			if got := placement.Rescues(v)[1].Promote; got != on[0] {
 				t.Errorf("%s: node %q is advised, want %s", name, got, on[0])
 			}
+		}
+	}
+}
+
+func TestAPromotionDoesNotCallACopyWithPendingRecordsEmpty(t *testing.T) {
+	t.Parallel()
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateOpen, Epoch: 4, Primary: "1", InSync: hs("1.1"), Joining: hs("2.2")}
+	for size, want := range map[int64]string{8: "0 files, 8 bytes", 900: "0 files and further writes that are not counted yet, 900 bytes"} {
+		c := rep("2", 2, volume.CopyHealthy)
+		c.Report.Epoch, c.Report.Committed, c.Report.Size = 4, 8, size
+		v := placement.View{Nodes: []placement.Node{gone(node("a/r/1", 9), time.Hour), node("a/r/2", 9)}, Volumes: []placement.Volume{vol(entry, c)}}
+		if _, why, err := placement.Promote(v, 1, "2"); err != nil || !strings.Contains(why, want) {
+			t.Errorf("%q, %v; want %q", why, err, want)
 		}
 	}
 }
