@@ -22,6 +22,8 @@ func (c *Core) OnHello(m Message) (Attach, *Message) {
 	fromPrimary := m.From.Node == m.Entry.Primary && slices.Contains(m.Entry.InSync, m.From) && m.From != c.self
 	senderLeads := newestEpoch(m.Epochs) == m.Entry.Epoch && validEpochs(m.Epochs) // the sender has begun the entry's epoch
 	switch inSync, listed := m.Entry.Names(c.self); {
+	case inSync && fromPrimary && senderLeads && c.hasMoreFromForgottenEpoch(m):
+		return c.refuseWithMore(CommonEnd(c.epochs, c.end, m.Epochs, m.End), refuse)
 	case m.Entry.Version < c.entry.Version || m.Entry.Epoch < newestEpoch(c.epochs):
 		return refuse(CodeStale, "entry version %d of epoch %d is outdated", m.Entry.Version, m.Entry.Epoch)
 	case !listed:
@@ -60,10 +62,8 @@ func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Attach, *M
 		// Bytes of this epoch came from this primary. Either a later Hello overtook this one,
 		// or the primary lost its tail. Neither is a reason to truncate.
 		return refuse(CodeAhead, "it has %d bytes of epoch %d, the primary announced only %d", c.end, commonEpoch, m.End)
-	case hasMore: // the primary may have gone back in time; the refusal gives it the figures to judge that (rule R25)
-		_, refusal := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", commonEnd, c.end, c.committed)
-		refusal.Common, refusal.Committed = commonEnd, c.committed
-		return Attach{}, refusal
+	case hasMore:
+		return c.refuseWithMore(commonEnd, refuse)
 	case !sharesEpoch && c.end > FirstRecordOffset && !wasEmptyAfter(c.epochs, m.Epochs): // only an empty copy may follow an unrelated log
 		return diverged("no epoch in common")
 	}
@@ -85,6 +85,13 @@ func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Attach, *M
 	c.announcedEnd, c.handOvers = m.End, 0
 	c.attaching = &pendingAttach{stream: m.Stream, epoch: m.Entry.Epoch, epochs: m.Epochs}
 	return Attach{Stream: m.Stream, TruncateTo: truncateTo, Epochs: m.Epochs}, nil
+}
+
+// refuseWithMore refuses a primary that may have gone back in time, and gives it the figures to judge that (rule R25).
+func (c *Core) refuseWithMore(commonEnd int64, refuse refuseFunc) (Attach, *Message) {
+	_, refusal := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", commonEnd, c.end, c.committed)
+	refusal.Common, refusal.Committed = commonEnd, c.committed
+	return Attach{}, refusal
 }
 
 // Attached reports that the Attach of stream was carried out durably, and that

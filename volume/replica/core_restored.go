@@ -43,6 +43,22 @@ func (c *Core) mustNotTruncate(m Message, inSync bool, at int64) bool {
 	return losesCommitted || isLonger && m.Yields // Yields: the primary offers to hand over to a longer copy
 }
 
+// hasMoreFromForgottenEpoch reports whether this follower, which the Hello m lists as in sync, has entered a later epoch
+// than that of m, and continues the sender's log. The masters may have been restored together with the sender, and have
+// forgotten that epoch. This copy has restarted, and so has no newer entry to show. If it only called the Hello stale,
+// it would be removed as silent, and its tail be cut once the epochs have caught up.
+//
+// If the sender is merely outdated, the leader refuses its request to hand over. After a jump of the epochs nothing is
+// claimed, since this copy would not ask to lead: that takes a recovery.
+func (c *Core) hasMoreFromForgottenEpoch(m Message) bool {
+	isAhead := m.Entry.Epoch < c.Epoch() && !m.Entry.Epoch.Overruled(c.Epoch())
+	if !isAhead || m.Entry.Version < c.entry.Version || c.failed != nil || c.logChangePending() {
+		return false
+	}
+	_, commonEnd, sharesEpoch := commonPrefix(c.epochs, c.end, m.Epochs, m.End)
+	return sharesEpoch && commonEnd >= m.Committed && c.mustNotTruncate(m, true, commonEnd)
+}
+
 // recordClaim classifies the refusal m of the peer p, whose log continues past m.Common, the end of what it shares with
 // this primary. It sets p.claim: the peer is merely longer, has forked, or has proven that this copy lacks committed
 // bytes. claimRequest then asks the leader to resolve that claim.

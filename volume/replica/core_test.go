@@ -276,6 +276,52 @@ func TestAFollowerRefuses(t *testing.T) {
 	}
 }
 
+// The primary and the masters were restored to epoch 2. Copy b had gone on to a later one, and has restarted.
+func TestARestoredPrimaryMakesWayForACopyOfAForgottenEpoch(t *testing.T) {
+	t.Parallel()
+	compacted := list(1, 8, 4, 80)
+	compacted[1].Generation = 1
+	for name, tt := range map[string]struct {
+		b          coreState
+		knowsEntry bool
+		want       volume.Request // without a Kind: none
+	}{
+		"its tail is pending":       {b: coreState{Epochs: list(1, 8, 4, 80), End: 100, Committed: 60}, want: volume.Request{Kind: volume.RequestYield, Successor: copyB}},
+		"its tail is committed":     {b: coreState{Epochs: list(1, 8, 4, 80), End: 100, Committed: 100}, want: volume.Request{Kind: volume.RequestYield, Successor: copyB, Proven: true}},
+		"it has no more":            {b: coreState{Epochs: list(1, 8, 4, 60), End: 60, Committed: 60}},
+		"it lacks committed bytes":  {b: coreState{Epochs: list(1, 8, 4, 40), End: 100, Committed: 100}},
+		"it was compacted":          {b: coreState{Epochs: compacted, End: 100, Committed: 100}},
+		"the epochs have jumped":    {b: coreState{Epochs: list(1, 8, 2+volume.EpochsAhead, 80), End: 100, Committed: 100}},
+		"it can show a newer entry": {b: coreState{Epochs: list(1, 8, 4, 80), End: 100, Committed: 100}, knowsEntry: true},
+	} {
+		a := newCore(copyA, 7, coreState{Epochs: list(1, 8), End: 60, Durable: 60, Committed: 60})
+		a.Learn(hello(2, 0, 0, 0).Entry)
+		a.LeadGranted()
+		a.Entered(2)
+		a.Appended(70) // a write that has waited for the start
+		a.Effects()
+		tt.b.Durable = tt.b.End
+		b := newCore(copyB, 7, tt.b)
+		if tt.knowsEntry {
+			b.Learn(hello(4, 0, 0, 0).Entry)
+		}
+		m, _ := a.Hello(copyB, 1)
+		_, refusal := b.OnHello(m)
+		if refusal == nil || (refusal.Code == CodeStale) != (tt.want.Kind == "") {
+			t.Fatalf("%s: refusal %+v", name, refusal)
+		}
+		if tt.want.Kind == "" {
+			continue
+		}
+		a.OnRefusal(copyB, *refusal)
+		a.Suspect(copyB)
+		tt.want.Volume, tt.want.Epoch, tt.want.From = 7, 2, copyA
+		if got := a.Effects(); !reflect.DeepEqual(got, []Effect{SendRequest{tt.want}}) {
+			t.Errorf("%s: effects %+v, want the request %+v", name, got, tt.want)
+		}
+	}
+}
+
 func TestAnEpochIsEnteredOnlyWhenTheLogIsAtRest(t *testing.T) {
 	t.Parallel()
 	c := follower(100, 8)
