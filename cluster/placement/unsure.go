@@ -242,6 +242,12 @@ func (p *planner) nodeToPromote(vol *Volume) volume.NodeID {
 	case wasInSync(best) || slices.ContainsFunc(others, wasInSync):
 		return ""
 	}
+	for _, c := range others { // the copy of the newest epoch may have joined only halfway
+		isUsable := c.report.State == volume.CopyHealthy && c.report.Generation == best.report.Generation
+		if isUsable && isNewer(c.report, best.report) {
+			best = c
+		}
+	}
 	return best.holder.Node
 }
 

@@ -154,6 +154,24 @@ func TestAnUnsureVolumeWaitsForEveryNodeThatIsUp(t *testing.T) {
 	}
 }
 
+func TestAfterARecoveryTheCopyWithTheLatestRecordsIsAdvised(t *testing.T) {
+	t.Parallel()
+	nodes := []placement.Node{gone(node("a/r/1", 9), time.Hour), node("a/r/2", 9), node("a/r/3", 9)}
+	nodes[1].Reported, nodes[2].Reported = true, true
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1"), Joining: hs("3.3"), Unsure: true}
+	longer, halfway := rep("2", 2, "healthy"), rep("3", 3, "healthy")
+	longer.Report.Volume, longer.Report.Epoch, longer.Report.Size, longer.Report.Committed = 1, 2, 900, 300
+	halfway.Report.Epoch, halfway.Report.WrittenIn, halfway.Report.Size, halfway.Report.Committed = 4, 2, 400, 400
+	v := placement.View{Nodes: nodes, Volumes: []placement.Volume{vol(entry, halfway)}, Waived: []volume.NodeID{"1"},
+		Strays: []placement.Stray{{Node: "2", Report: longer.Report}}}
+	if w := placement.UnsureVolumes(v, placement.Settings{}); w.IncompleteOn != "2" {
+		t.Errorf("%+v", w)
+	}
+	if change, _, err := placement.Promote(v, 1, "2"); err != nil || change.Next.Primary != "2" {
+		t.Errorf("promote: %+v, %v", change, err)
+	}
+}
+
 // Rule R7 holds after a recovery too.
 func TestOnlyAnOperatorContinuesWithACopyThatWasCatchingUp(t *testing.T) {
 	t.Parallel()
