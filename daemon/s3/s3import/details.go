@@ -37,7 +37,19 @@ func (r *run) checkRights(ctx context.Context, v *version) error {
 			return err
 		}
 	}
+	r.lacksTags = r.lacksTags || r.sendsObjectForTags(ctx, v)
 	return nil
+}
+
+// sendsObjectForTags reports whether the source ignores the query for tags, as "rclone serve s3" does.
+func (r *run) sendsObjectForTags(ctx context.Context, v *version) bool {
+	query := versionQuery(&v.Object, "tagging", "")
+	resp, err := r.Source.Send(ctx, s3client.Request{Method: http.MethodGet, Key: v.Key, Query: query})
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	return resp.ContentLength == v.Size && strings.Trim(resp.Header.Get("ETag"), `"`) == v.ETag && v.ETag != ""
 }
 
 // describe fills v.Meta with the version's headers, tags and lock, and reports whether it has done so. It takes them

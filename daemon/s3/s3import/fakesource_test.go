@@ -56,6 +56,7 @@ type habits struct {
 	describes    bool // as MinIO: the listing has metadata, and a page restarts its key if the marked version is gone
 	likeSeaweed  bool // folders come before their siblings, markers are NoSuchKey, and only GET heeds a part's number
 	noPartSizes  bool
+	likeRclone   bool // it sends the object for any query that it does not know
 	likeGarage   bool // it has no tags, and no listing of versions
 	timesInSteps time.Duration
 	plainMarker  bool // it encodes keys, but not the marker of the next page
@@ -224,7 +225,7 @@ func (f *fakeSource) read(w *httptest.ResponseRecorder, r *http.Request) {
 		w.Header().Set("X-Amz-Version-Id", v.id)
 	case v.marker:
 		refuse(w, 405, "MethodNotAllowed", "")
-	case query.Has("tagging"):
+	case query.Has("tagging") && !f.likeRclone:
 		fmt.Fprint(w, "<Tagging><TagSet>")
 		for _, tag := range v.tags() {
 			fmt.Fprintf(w, "<Tag><Key>%s</Key><Value>%s</Value></Tag>", tag.Name, tag.Value)

@@ -214,6 +214,14 @@ func TestCountingSaysWhatAPassDoesAndChangesNothing(t *testing.T) {
 	})
 }
 
+func TestASourceThatSendsTheObjectForItsTagsHasNone(t *testing.T) {
+	inLab(t, habits{likeRclone: true}, metadata.Unversioned, func(t *testing.T, l *passLab) {
+		l.put("a", text("no document"))
+		l.put("b", text("<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"))
+		l.settle()
+	})
+}
+
 func TestCredentialsThatSeeNoTagsOrLocksEndThePass(t *testing.T) {
 	for query, right := range map[string]string{"tagging": "GetObjectTagging", "retention": "GetObjectRetention", "legal-hold": "GetObjectLegalHold"} {
 		inLab(t, habits{}, metadata.VersioningEnabled, func(t *testing.T, l *passLab) {
