@@ -45,15 +45,23 @@ func hasMuchBlockedGarbage(s placement.Shortage) bool {
 }
 
 // noteLackOfRoom notes that an upload has found no room, unless it can do without the volume, or the trash is not in
-// its way. It runs in the round loop.
-func (t *term) noteLackOfRoom(req GrowRequest, refusal error) {
+// its way. It reports whether the upload lacks only a slot, and should wait for the trash. It runs in the round loop.
+func (t *term) noteLackOfRoom(view placement.View, req GrowRequest, refusal error) (waitsForTrash bool) {
 	isOptional := req.TwoCopies && !req.Insists
 	sharesRoom := t.room.fullDisks > 0 || volume.IsReserved(req.Spec.Collection)
-	if errors.Is(refusal, volume.ErrNoSpace) && !isOptional && sharesRoom {
-		t.space.mu.Lock()
-		defer t.space.mu.Unlock()
-		t.space.lackedAt = time.Now()
+	if !errors.Is(refusal, volume.ErrNoSpace) || isOptional || !sharesRoom {
+		return false
 	}
+	t.space.mu.Lock()
+	t.space.lackedAt = time.Now()
+	t.space.mu.Unlock()
+	return t.room.fullDisks == 0 && t.canTrashSaveSlots(view, t.opt.S3())
+}
+
+// canTrashSaveSlots reports whether a release of trash would let full volumes take files again. That takes a
+// compaction, which a volume cannot have while one of its copies is away. s3 may be nil.
+func (t *term) canTrashSaveSlots(view placement.View, s3 *cluster.ViewS3) bool {
+	return s3 != nil && s3.Contents != nil && t.canTrashGiveWay(s3.Contents) && !placement.S3MostlyLacksCopies(view)
 }
 
 func (s *spaceState) hasWaitingUpload(now time.Time) bool {
@@ -93,10 +101,13 @@ func (t *term) claimsOnTrash(
 	}
 	claims.Excess = min(max(int64(float64(lacking)/diskPerByte), 0), c.Trash.Bytes)
 
+	if !t.space.hasWaitingUpload(now) {
+		return claims
+	}
 	isComingAnyway := slices.ContainsFunc(adv.causes, func(c fullCause) bool { return c.passing && !c.byTrash })
 	helps := slices.ContainsFunc(adv.causes, func(c fullCause) bool { return c.byTrash }) ||
-		len(adv.causes) == 0 && t.canTrashGiveWay(c) // the disks lack slots
-	if helps && !isComingAnyway && t.space.hasWaitingUpload(now) {
+		len(adv.causes) == 0 && t.canTrashSaveSlots(adv.observed, v.S3)
+	if helps && !isComingAnyway {
 		claims.ForUploads = max(s3.Bytes/trashStepDivisor, 1)
 	}
 	return claims

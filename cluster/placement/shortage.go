@@ -101,6 +101,19 @@ func (c *candidates) mostlyLackCopies(copies []storedCopy) bool {
 	return 8*whole < all
 }
 
+// S3MostlyLacksCopies is Shortage.LacksCopies for all volumes of S3.
+func S3MostlyLacksCopies(v View) bool {
+	var copies []storedCopy
+	for i, vol := range v.Volumes {
+		for _, c := range vol.Copies {
+			if c.Report != nil && volume.IsReserved(vol.Entry.Spec.Collection) {
+				copies = append(copies, storedCopy{&v.Volumes[i], c.Report})
+			}
+		}
+	}
+	return newCandidates(View{Nodes: v.Nodes}).mostlyLackCopies(copies)
+}
+
 // shortBelow returns the free bytes below which d is short of space, if its largest compaction writes so many.
 func shortBelow(d volume.DiskReport, largestCompaction int64) uint64 {
 	margin := min(shortMargin, d.AllB/4)

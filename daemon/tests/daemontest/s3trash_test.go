@@ -238,6 +238,41 @@ func TestTrashGivesWayUntilATenthIsFree(t *testing.T) {
 	})
 }
 
+func TestTrashGivesWayInAStoreThatLacksOnlySlots(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		a := smallDisks{nodes: 2, disk: scaledDisk, object: 64 << 10, way: byS3, writers: 1}.start(t, func(_ int, cfg *config.Config) {
+			cfg.S3.GarbageAfter, cfg.S3.TrashForSet, cfg.Master.VolumeSizeLimit = 5*time.Second, true, config.MiB
+		})
+		a.c.Expect(slices.Concat(warnings.Died, warnings.DiskTrouble)...)
+		for _, n := range a.c.Nodes {
+			n.Stop()
+			n.Config.Volume.Disks[0].Max = 4
+			n.Start()
+		}
+		a.c.AwaitReady()
+		a.c.AwaitMetadata()
+		a.rate = 64 << 10 // so the volumes hardly exceed their limit
+		a.fill()
+		a.keep(0)
+		before := trashOf(a.c)
+
+		a.c.Nodes[1].Kill()
+		time.Sleep(20 * time.Second)
+		for range 3 {
+			_ = a.put(-1) // it cannot succeed, and must not cost the trash
+		}
+		if after := trashOf(a.c); after.Bytes != before.Bytes {
+			t.Fatalf("while a copy is down, the trash goes from %+v to %+v", before, after)
+		}
+		a.c.Nodes[1].Start()
+		a.c.AwaitWhole()
+		a.retries = 9 // as rclone has
+		if a.add(1) {
+			t.Fatal("an upload was refused")
+		}
+	})
+}
+
 func TestTrashGivesWayToARebuild(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		a := smallDisks{nodes: 3, disk: scaledDisk, object: 128 << 10, way: byS3, writers: 1}.start(t, func(_ int, cfg *config.Config) {
