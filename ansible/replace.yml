@@ -13,6 +13,11 @@
         name: weedd
         tasks_from: operators
 
+    - name: Check the hosts for backups, Prometheus and balancers
+      ansible.builtin.import_role:
+        name: weedd
+        tasks_from: duties
+
 - name: Remove the dead hosts from the cluster
   hosts: weedd_operators[0]
   become: true

@@ -10,7 +10,7 @@
   roles:
     - role: weedd
 
-- name: Check the cluster, and update S3, balancers, backups and Prometheus
+- name: Check the cluster, and update S3, backups, balancers and Prometheus
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
@@ -27,16 +27,16 @@
         tasks_from: s3
       when: weedd_s3 | default(weedd_s3_only) | default(false) | bool
 
+    - name: Update the timer for backups
+      ansible.builtin.include_role:
+        name: weedd
+        tasks_from: backup_timer
+
     - name: Update the balancers
       ansible.builtin.include_role:
         name: weedd
         tasks_from: balancers
       when: weedd_balancers | default([]) | length > 0
-
-    - name: Update the timer for backups
-      ansible.builtin.include_role:
-        name: weedd
-        tasks_from: backup_timer
 
     - name: Update the files for Prometheus
       ansible.builtin.include_role:

@@ -354,7 +354,7 @@ func (x *story) badSetting() {
 // upgrade brings another version, another setting and the timer for backups in one run. The timer's
 // day never comes, so that restore decides when backups are made.
 func (x *story) upgrade() {
-	x.extra = append(x.extra, "-e", "weedd_backup="+backupDir, "-e", "weedd_backup_schedule=2199-01-01")
+	x.extra = append(x.extra, "-e", "weedd_backup="+backupDir, "-e", "weedd_backup_on_system_disk=true", "-e", "weedd_backup_schedule=2199-01-01")
 	x.underLoad(addresses, func(*testkit.Load) {
 		x.version = "2"
 		x.set(`, "repair_after": "7m"`)

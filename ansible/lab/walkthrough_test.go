@@ -19,6 +19,9 @@ const (
 	walkthroughPage = "../../daemon/docs/guide/INSTALL.md"
 	// front is the host of a balancer.
 	front = "weedd4"
+	// mountShare gives a host the storage for backups that the page asks for.
+	mountShare = `mkdir -p /srv/data/share /mnt/backup && { mountpoint -q /mnt/backup ||
+		{ echo '/srv/data/share /mnt/backup none bind,nofail' >>/etc/fstab && systemctl daemon-reload && mount /mnt/backup; }; }`
 )
 
 // TestWalkthrough types the commands of INSTALL.md in their order, and checks what the page promises of them.
@@ -151,6 +154,7 @@ func (r *reader) await(x *story, limit time.Duration, want string) {
 
 func (r *reader) rollOut(x *story) {
 	r.must(x, r.next(x), `^$`)
+	x.typed(hosts[0], mountShare)
 	r.must(x, r.next(x), `PLAY RECAP`)
 	if last, overdue := x.lastBackup(); last.IsZero() && !overdue {
 		x.t.Error("the status does not warn that there is no backup")

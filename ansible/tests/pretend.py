@@ -13,7 +13,7 @@ import tempfile
 
 ANSIBLE = pathlib.Path(__file__).resolve().parent.parent
 ADDRESSES = {"a": "10.0.0.3", "b": "10.0.0.1", "c": "10.0.0.4", "d": "10.0.0.2"}
-MODULES = r"(?:ansible\.builtin\.(?:apt|blockinfile|command|copy|file|find|lineinfile|shell|slurp|stat|systemd|tempfile|template|uri|wait_for)|seaweedfs|weedd_s3)"
+MODULES = r"(?:ansible\.builtin\.(?:apt|blockinfile|command|copy|file|find|lineinfile|shell|slurp|stat|systemd|tempfile|template|uri|wait_for|wait_for_connection)|seaweedfs|weedd_s3)"
 ACTION = """
 import json
 from ansible.plugins.action import ActionBase

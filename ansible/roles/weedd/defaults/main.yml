@@ -36,6 +36,7 @@ weedd_backup: ""
 weedd_backup_credentials: ""
 weedd_backup_age_key: ""
 weedd_backup_host: ""
+weedd_backup_on_system_disk: false
 weedd_backup_schedule: ""
 weedd_backup_keep: {last: 3, daily: 7, weekly: 4}
 weedd_backup_prune: false

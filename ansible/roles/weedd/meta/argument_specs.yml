@@ -306,6 +306,11 @@ argument_specs:
           - The host that makes backups and restores them, by its name in the inventory. Empty means the first master.
           - With weedd_s3_only, or its address in access.admin, it uses all masters; otherwise only its own.
         type: str
+      weedd_backup_on_system_disk:
+        description:
+          - Whether backups may begin in a directory on the system disk. Otherwise that counts as a missing mount.
+          - A directory that has backups already is used in any case.
+        type: bool
       weedd_backup_schedule:
         description:
           - When the timer starts a backup, as for OnCalendar= of systemd, such as daily. Empty means no timer.

@@ -14,7 +14,8 @@
       - weedd_backup_node in weedd_members | map(attribute='inventory_hostname')
       - weedd_backup_anywhere | bool or 'master' in hostvars[weedd_backup_node].weedd_roles
     fail_msg: >-
-      Set weedd_backup_host to a host of the cluster that is not leaving, instead of "{{ weedd_backup_node }}".
-      It needs the role master, or its address in access.admin.
+      In group_vars/weedd.yml, set weedd_backup_host to a host of the cluster that is not leaving,
+      instead of "{{ weedd_backup_node }}". It needs the role master, or its address in access.admin.
+      {{ '' if weedd_backup_in_bucket | bool else "Mount the backups' disk or share there first." }}
     quiet: true
   run_once: true

@@ -1,18 +1,15 @@
 ---
 # The files of a backup belong to weedd, whether the timer or backup.yml has written them.
 
+# Also after duties.yml: a share may have gone since, and the directory must not be created below it.
+- name: Check the disk for backups
+  ansible.builtin.import_tasks: backup_disk.yml
+
 - name: Prepare the backup directory
   ansible.builtin.shell:
     cmd: |
       set -eu
       dir={{ weedd_backup | quote }}
-      path=$(realpath -m -- "$dir")
-      while [ -n "$path" ]; do
-        if findmnt --fstab --mountpoint "$path" >/dev/null && ! findmnt --mountpoint "$path" >/dev/null; then
-          echo "$path is in /etc/fstab, but is not mounted: backups would go to the disk below it" >&2; exit 1
-        fi
-        path=${path%/*}
-      done
       writable() { setpriv --reuid=weedd --regid=weedd --init-groups test -w "$dir"; }
       writable && exit
       if [ -f "$dir/weedd-backup" ]; then # root has written it, or a host where weedd had another id

@@ -31,22 +31,17 @@
     quiet: true
   when: weedd_firewall | bool
 
-- name: Check the settings for backups
-  ansible.builtin.import_tasks: backup_check.yml
-  when: weedd_backup_schedule is truthy
-
 - name: Check the settings for S3
   ansible.builtin.import_tasks: s3_check.yml
   when: weedd_s3 | bool or weedd_s3_only | default(false) | bool or 's3' in weedd_settings
     or weedd_s3_declared | length > 0
 
-- name: Check the settings for balancers
-  ansible.builtin.import_tasks: balancer_check.yml
-  when: weedd_balancers | length > 0
-
 - name: Check the settings for TLS
   ansible.builtin.include_tasks: tls_check.yml
   when: weedd_tls | bool
+
+- name: Check the hosts for backups, Prometheus and balancers
+  ansible.builtin.import_tasks: duties.yml
 
 - name: Inspect the host # noqa: command-instead-of-module
   ansible.builtin.shell:

@@ -131,6 +131,9 @@ weedd_backup_masters: "{{ [weedd_scheme ~ '://'] | product(weedd_masters) | map(
   if weedd_backup_anywhere | bool else weedd_here }}"
 weedd_backup_env: "{{ weedd_env if weedd_backup_anywhere | bool or weedd_scheme == 'http' else weedd_here_env }}"
 weedd_backup_in_bucket: "{{ weedd_backup is match('https?://') }}"
+# The way out, if the storage for backups cannot be had, and the cluster needs a playbook now.
+weedd_backup_later: "{{ 'To run site.yml or replace.yml without nightly backups for now, add -e weedd_backup_schedule='
+  if weedd_backup_schedule else '' }}"
 weedd_backup_keep_flags: "{{ weedd_backup_keep | dictsort | map('join', ' ') | map('regex_replace', '^', '--keep-')
   | join(' ') }}"
 # The files that open a backup, with their names in /etc/weedd, and those of them that the inventory has.
