@@ -36,12 +36,12 @@
   when: weedd_s3 | bool or weedd_s3_only | default(false) | bool or 's3' in weedd_settings
     or weedd_s3_declared | length > 0
 
+- name: Check the hosts for backups, Prometheus and balancers
+  ansible.builtin.import_tasks: duties.yml
+
 - name: Check the settings for TLS
   ansible.builtin.include_tasks: tls_check.yml
   when: weedd_tls | bool
-
-- name: Check the hosts for backups, Prometheus and balancers
-  ansible.builtin.import_tasks: duties.yml
 
 - name: Inspect the host # noqa: command-instead-of-module
   ansible.builtin.shell:
