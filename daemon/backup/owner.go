@@ -3,8 +3,10 @@ package backup
 import (
 	"fmt"
 	"os"
+	"os/user"
 	"syscall"
 
+	"weedd/volume"
 	"weedd/volume/base/vfs"
 )
 
@@ -17,8 +19,8 @@ func (d *Dir) checkOwner() error {
 		return nil // a file system without owners; any other cause shows next
 	}
 	defer dir.Close()
-	user, known := owner(dir)
-	if !known || user == 0 || user == uint32(os.Geteuid()) {
+	uid, known := owner(dir)
+	if !known || uid == 0 || uid == uint32(os.Geteuid()) {
 		return nil
 	}
 	path := d.join(fmt.Sprintf(".%016x.tmp", random64()))
@@ -30,9 +32,20 @@ func (d *Dir) checkOwner() error {
 	_ = probe.Close()     // nothing was written
 	_ = d.fs.Remove(path) // if it stays, it is a stray file
 	if known && writer == 0 {
-		return fmt.Errorf("%w: %s belongs to user %d, who could not read what root writes there; run the backup as that user, with sudo -u '#%[3]d'", ErrWrite, d.path, user)
+		return otherOwnerError(d.path, uid)
 	}
 	return nil
+}
+
+// otherOwnerError tells root how to back up into the directory of uid. It names runuser, since sudo may not be installed.
+func otherOwnerError(dir string, uid uint32) error {
+	u, err := user.LookupId(fmt.Sprint(uid))
+	if err != nil {
+		return fmt.Errorf("%w: %s belongs to user %d, whom this host does not know; give it to the user who makes the backups, as with chown -R weedd:weedd %s",
+			ErrWrite, dir, uid, volume.ShellQuote(dir))
+	}
+	return fmt.Errorf("%w: %s belongs to the user %s, who could not read what root writes there; put `runuser -u %s --` before the command",
+		ErrWrite, dir, u.Username, volume.ShellQuote(u.Username))
 }
 
 // Exposed reports whether the file system lets others than the owner read new files, and returns their mode.
