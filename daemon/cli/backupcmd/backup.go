@@ -237,9 +237,13 @@ func beginBackup(ctx context.Context, p *place, cluster *admin.Cluster, meter *c
 	if err := p.connect(ctx, meter); err != nil {
 		return nil, err
 	}
+	isNew := p.bucket == nil && !p.hasBackups()
 	dir, err := p.awaitLock(ctx, meter, func() (*backup.Session, error) { return backup.Create(p.fs, p.name, p.keys...) })
 	if err != nil {
 		return nil, err
+	}
+	if isNew && p.mayLackMount() {
+		meter.Noticef("warning: %s had no backups, and is on the system disk; if its disk or share is not mounted, stop this backup, delete what it has written, and mount that first", p.name)
 	}
 	if mode, exposed := dir.Exposed(); exposed && p.keys == nil {
 		meter.Noticef("warning: the file system of %s gives new files the mode %04o instead of 0600, so other users may read all files and the secrets of S3's keys; "+

@@ -97,6 +97,23 @@ func (p *place) String() string {
 	return command.EscapeLine(host + ":" + cmp.Or(path, p.name))
 }
 
+func (p *place) hasBackups() bool {
+	_, err := backup.Open(p.fs, p.name, p.keys...)
+	return err == nil
+}
+
+// mayLackMount reports whether the directory, which must exist, is on the system disk. A relative path and
+// a temporary directory do not count, because no disk for backups is expected there.
+func (p *place) mayLackMount() bool {
+	isBelow := func(dir string) bool { return strings.HasPrefix(p.name, filepath.Clean(dir)+"/") }
+	if _, isHosts := p.fs.(vfs.OS); !isHosts || !filepath.IsAbs(p.name) || isBelow("/tmp") || isBelow("/var/tmp") || isBelow(os.TempDir()) {
+		return false
+	}
+	mount, err := vfs.MountOf(p.name)
+	root, rootErr := vfs.MountOf("/")
+	return err == nil && rootErr == nil && root.Point != "" && mount.IsSameFileSystem(root)
+}
+
 // awaitLock calls lock. If that takes more than five seconds, it tells the user what it waits for.
 func (p *place) awaitLock(ctx context.Context, notices io.Writer, lock func() (*backup.Session, error)) (*backup.Session, error) {
 	if p.bucket != nil { // it says so itself

@@ -215,3 +215,15 @@ func TestASpoolThatIsALinkIsRefused(t *testing.T) {
 		t.Error("a link is accepted")
 	}
 }
+
+func TestOnlyADirectoryOfTheSystemDiskMayLackItsMount(t *testing.T) {
+	t.Parallel()
+	if root, _ := vfs.MountOf("/"); root.Point == "" {
+		t.Skip("this system does not list its mounts")
+	}
+	for name, want := range map[string]bool{"/": true, "/proc": false, ".": false, t.TempDir(): false} {
+		if got := (&place{name: name, fs: vfs.OS{}}).mayLackMount(); got != want {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+}
