@@ -72,6 +72,17 @@ func (a *adviser) url(id volume.NodeID) string {
 	return string(id)
 }
 
+// idleDiskNote reports a directory that works, but stays empty because of its drain. That may be intended, so
+// the note has no step to take. A host with disks has its own advice.
+func (a *adviser) idleDiskNote(node volume.NodeID, name, dir string) (p cluster.ViewProblem, isIdle bool) {
+	drain, draining := a.coveringDrain(node, dir)
+	if _, isOnDisk := a.view.FindDisk(node); isOnDisk || !draining || !drain.Done || drain.Dir == "" {
+		return p, false
+	}
+	return infoProblem(diskDrained, "volume server %s: %s works, but is drained, and so stays empty; to use it again, run weedd drain --undo %s %s",
+		name, dir, volume.ShellQuote(a.address(node)), volume.ShellQuote(dir)), true
+}
+
 // diskProblem returns the problem, with advice, of a directory that is full, failed or missing.
 // name is that of its node.
 func (a *adviser) diskProblem(node volume.NodeID, name string, d volume.DiskReport) cluster.ViewProblem {

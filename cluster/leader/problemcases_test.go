@@ -351,7 +351,15 @@ var nodeCases = []problemCase{
 		l := grown(t, 1, "a", "b", "c")
 		l.badDisk("a", volume.DiskReport{Fenced: "input/output error"})
 		l.drain("a", "/d")
-		return l, func() { l.reports("a", nil) }
+		return l, func() {
+			l.reports("a", nil)
+			l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "a", Dir: "/d", Undo: true}})
+		}
+	}},
+	{is: "disk-drained", when: "although it works", says: "weedd drain --undo c:8080 /d", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b", "c")
+		l.drain("c", "/d")
+		return l, func() { l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "c", Dir: "/d", Undo: true}}) }
 	}},
 	{is: "disk-retyped", says: `set type = "hdd"`, command: "systemctl restart", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")

@@ -434,6 +434,8 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 		for _, d := range n.Disks {
 			if d.Trouble() != "" {
 				out = append(out, about(name+" "+d.Dir, a.diskProblem(n.ID, name, d))...)
+			} else if p, isIdle := a.idleDiskNote(n.ID, name, d.Dir); isIdle {
+				out = append(out, about(name+" "+d.Dir, p)...)
 			}
 		}
 		out = append(out, about(name, asideProblems(n, name)...)...)
