@@ -77,13 +77,13 @@ class LostHost(unittest.TestCase):
                 return subprocess.check_output(["sh", "-c", script], env=env, text=True).strip()
 
             self.assertEqual(look(fstab=share, mounted=share), "mounted")
-            self.assertEqual(look(fstab=share), "unmounted %s" % share)
+            self.assertEqual(look(fstab=share), f"unmounted {share}")
             self.assertEqual(look(), "system disk, new")
             (share / "weedd").mkdir()
             self.assertEqual(look(), "system disk, new")
             (share / "weedd/weedd-backup").touch()
             self.assertEqual(look(), "system disk, in use")
-            self.assertEqual(look(fstab=share), "unmounted %s" % share)
+            self.assertEqual(look(fstab=share), f"unmounted {share}")
 
 
 if __name__ == "__main__":
