@@ -656,13 +656,14 @@ func (d *draft) placeShard(holders []volume.Holder, final []uint32, bit uint32, 
 				if second == taker || !canTake(second, passed) {
 					continue
 				}
+				secondHad := final[second]
 				final[taker] &^= passed
 				final[second] |= passed
 				if d.survives(holders, final) {
 					return true
 				}
 				final[taker] |= passed // undo
-				final[second] &^= passed
+				final[second] = secondHad
 			}
 		}
 		final[taker] &^= bit // undo
