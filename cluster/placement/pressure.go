@@ -114,10 +114,11 @@ func (s *candidate) roomForNewVolume(disk volume.DiskType) (room int64) {
 	for _, d := range s.Disks {
 		if d.Disk == disk && s.acceptsCopies() && s.dirTakesCopies(d) {
 			kept := int64(d.KeptB) // as much as a full volume has
-			room = max(room, roomAboveMinimum(d)-kept-s.incoming)
-			if room >= kept && !usedAbove(d, highWatermark) {
+			roomHere := roomAboveMinimum(d) - kept - s.incoming
+			if roomHere >= kept && !usedAbove(d, highWatermark) {
 				return math.MaxInt64
 			}
+			room = max(room, roomHere)
 		}
 	}
 	return room
