@@ -168,6 +168,11 @@ func hasMore(a, b *volume.CopyReport) bool {
 	return onlyAHasRecords || committedBeyondB
 }
 
+// isGivenUp reports whether copy b has taken writes since an operator continued the volume without copy a.
+func isGivenUp(a, b *volume.CopyReport) bool {
+	return hasRecords(b) && a.Epoch.Overruled(epochOfLastRecord(b))
+}
+
 // hasRecords reports whether the copy in r is not empty. Files does not tell, since it leaves out pending records:
 // after a crash, all that came after the last checkpoint is pending, though it may have been acknowledged (rule R4).
 func hasRecords(r *volume.CopyReport) bool { return r.Size > superBlockSize }
@@ -175,6 +180,9 @@ func hasRecords(r *volume.CopyReport) bool { return r.Size > superBlockSize }
 // isNewer reports whether copy a has later writes than b. If neither certainly has more, their last records decide.
 // Their epochs only break a tie, because a joining copy has the newest epoch before it has any data.
 func isNewer(a, b *volume.CopyReport) bool {
+	if isGivenUp(a, b) != isGivenUp(b, a) {
+		return isGivenUp(b, a)
+	}
 	if hasMore(a, b) != hasMore(b, a) {
 		return hasMore(a, b)
 	}

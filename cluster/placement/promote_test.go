@@ -97,6 +97,8 @@ func TestTheCopyWithTheLatestWritesIsAdvised(t *testing.T) {
 			report{Epoch: 2, Generation: 2, Files: 3, Size: 900, Committed: 300}, report{Epoch: 4, WrittenIn: 2, Generation: 2, Files: 4, Size: 400, Committed: 400}},
 		"the other is longer by writes that were never acknowledged": {
 			report{Epoch: 4, Generation: 2, Files: 5, Size: 500, Committed: 500}, report{Epoch: 2, Generation: 2, Files: 9, Size: 900, Committed: 400}},
+		"the other is longer, but was given up before these writes": {
+			report{Epoch: 3 + volume.EpochsAhead, Generation: 2, Files: 5, Size: 600, Committed: 600}, report{Epoch: 2, Generation: 2, Files: 9, Size: 900, Committed: 900}},
 		"the other has missed a compaction": {
 			report{Epoch: 4, Generation: 2, Files: 5, Size: 500, Committed: 500}, report{Epoch: 2, Generation: 1, Files: 9, Size: 900, Committed: 900}},
 	} {

@@ -243,8 +243,8 @@ func (p *planner) nodeToPromote(vol *Volume) volume.NodeID {
 		return ""
 	}
 	for _, c := range others { // the copy of the newest epoch may have joined only halfway
-		isUsable := c.report.State == volume.CopyHealthy && c.report.Generation == best.report.Generation
-		if isUsable && isNewer(c.report, best.report) {
+		isAlike := c.report.Generation == best.report.Generation && c.report.Spec.Collection == e.Spec.Collection
+		if isAlike && c.report.State == volume.CopyHealthy && isNewer(c.report, best.report) {
 			best = c
 		}
 	}
