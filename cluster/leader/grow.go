@@ -257,7 +257,7 @@ func (t *term) serveGrow(view placement.View, g pendingGrow) ([]volume.ID, error
 	}
 	if err != nil {
 		refusal := t.freeSlotsFor(view, req, err)
-		if waitsForTrash := t.noteLackOfRoom(view, req, refusal); waitsForTrash {
+		if waitsForTrash := t.noteLackOfRoom(req, refusal); waitsForTrash {
 			return nil, volume.ErrRoomComing
 		}
 		return nil, t.room.explain(view, req, refusal, time.Now()) // volume.ErrRoomComing, if waiting may help

@@ -149,7 +149,7 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 		c.what = fmt.Sprintf("the %s in the trash of S3 cannot be freed while a copy is down", cluster.Bytes(objects.Trash.Bytes))
 		c.advice = "bring back or replace what is down; or add a disk or a volume server"
 	case objects.Trash.Bytes > 0 && haveOthersEatenReserve(s):
-		c.what = fmt.Sprintf("the %s in the trash of S3 cannot be freed, because a compaction needs some room first",
+		c.what = fmt.Sprintf("the %s in the trash of S3 stay, because freeing them needs some room first",
 			cluster.Bytes(objects.Trash.Bytes))
 		c.advice = adviseFreeing(missingRoom(s.Disk), s.Disk)
 	case t.canTrashGiveWay(&objects) && !hasMuchBlockedGarbage(s):

@@ -20,10 +20,11 @@ const (
 
 // spaceState is what the last survey has found out about garbage and shards.
 type spaceState struct {
-	mu       sync.Mutex
-	rule     placement.GarbageRule
-	prospect placement.Prospect
-	lackedAt time.Time // when an upload last found no room
+	mu           sync.Mutex
+	rule         placement.GarbageRule
+	prospect     placement.Prospect
+	lackedAt     time.Time // when an upload last found no room
+	lackedSlotAt time.Time // when one was last told to wait for a slot from the trash
 }
 
 // surveySpace renews the rule for when garbage is due, and then the forecast of what compactions and shards will free.

@@ -44,30 +44,44 @@ func hasMuchBlockedGarbage(s placement.Shortage) bool {
 	return blocked > int64(s.Disk.AllB/16)
 }
 
-// noteLackOfRoom notes that an upload has found no room, unless it can do without the volume, or the trash is not in
-// its way. It reports whether the upload lacks only a slot, and should wait for the trash. It runs in the round loop.
-func (t *term) noteLackOfRoom(view placement.View, req GrowRequest, refusal error) (waitsForTrash bool) {
+// noteLackOfRoom notes that an upload has found no room, unless it can do without the volume. It reports whether the
+// upload lacks only a slot, and should wait for the trash. It runs in the round loop.
+func (t *term) noteLackOfRoom(req GrowRequest, refusal error) (waitsForTrash bool) {
 	isOptional := req.TwoCopies && !req.Insists
-	sharesRoom := t.room.fullDisks > 0 || volume.IsReserved(req.Spec.Collection)
-	if !errors.Is(refusal, volume.ErrNoSpace) || isOptional || !sharesRoom {
+	if !errors.Is(refusal, volume.ErrNoSpace) || isOptional {
 		return false
 	}
+	waitsForTrash = volume.IsReserved(req.Spec.Collection) && t.canTrashSaveSlots()
 	t.space.mu.Lock()
+	defer t.space.mu.Unlock()
 	t.space.lackedAt = time.Now()
-	t.space.mu.Unlock()
-	return t.room.fullDisks == 0 && t.canTrashSaveSlots(view, t.opt.S3())
+	if waitsForTrash {
+		t.space.lackedSlotAt = t.space.lackedAt
+	}
+	return waitsForTrash
 }
 
-// canTrashSaveSlots reports whether a release of trash would let full volumes take files again. That takes a
-// compaction, which a volume cannot have while one of its copies is away. s3 may be nil.
-func (t *term) canTrashSaveSlots(view placement.View, s3 *cluster.ViewS3) bool {
-	return s3 != nil && s3.Contents != nil && t.canTrashGiveWay(s3.Contents) && !placement.S3MostlyLacksCopies(view)
+// canTrashSaveSlots reports whether S3's disks have room, and a release of trash would let its full volumes take files
+// again. That takes a compaction, which a volume cannot have while one of its copies is away.
+func (t *term) canTrashSaveSlots() bool {
+	s3 := t.opt.S3()
+	if s3 == nil || s3.Contents == nil || !t.canTrashGiveWay(s3.Contents) {
+		return false
+	}
+	cat, _ := t.opt.Log.Catalog()
+	view := t.topo.View(cat, time.Now()) // that of a round lacks the full volumes
+	if placement.S3MostlyLacksCopies(view) {
+		return false
+	}
+	isFullWithS3 := func(s placement.Shortage) bool { return s.Disk.Full && s.OfS3 > 0 }
+	return !slices.ContainsFunc(placement.Shortages(view, t.opt.Placement, t.opt.GarbageThreshold), isFullWithS3)
 }
 
-func (s *spaceState) hasWaitingUpload(now time.Time) bool {
+// waitingUploads reports whether an upload waits for room, and whether one waits for the trash to save it a slot.
+func (s *spaceState) waitingUploads(now time.Time) (forRoom, forSlot bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return now.Sub(s.lackedAt) < lackMemory
+	return now.Sub(s.lackedAt) < lackMemory, now.Sub(s.lackedSlotAt) < lackMemory
 }
 
 // claimsOnTrash says how much of the trash should give way. space is that of the disks, without S3's deleted objects.
@@ -76,9 +90,24 @@ func (t *term) claimsOnTrash(
 	adv *adviser, space cluster.ViewSpace, stuck []cluster.ViewProblem, now time.Time,
 ) (claims cluster.TrashSpace) {
 	v := adv.view
-	if v.S3 == nil || v.S3.Contents == nil || v.S3.Contents.Trash.Bytes == 0 || !v.KnowsUsableSpace() {
+	if v.S3 == nil || v.S3.Contents == nil || v.S3.Contents.Trash.Bytes == 0 {
 		return claims
 	}
+	if v.KnowsUsableSpace() {
+		claims.Excess = t.excessTrash(adv, space, stuck, now)
+	}
+	waitsForRoom, waitsForSlot := t.space.waitingUploads(now)
+	helpsDisk := slices.ContainsFunc(adv.causes, func(c fullCause) bool { return c.byTrash })
+	isComingAnyway := slices.ContainsFunc(adv.causes, func(c fullCause) bool { return c.passing && !c.byTrash })
+	if waitsForSlot || waitsForRoom && helpsDisk && !isComingAnyway {
+		claims.ForUploads = max(sumOfS3(v).Bytes/trashStepDivisor, 1)
+	}
+	return claims
+}
+
+// excessTrash returns cluster.TrashSpace.Excess.
+func (t *term) excessTrash(adv *adviser, space cluster.ViewSpace, stuck []cluster.ViewProblem, now time.Time) int64 {
+	v := adv.view
 	c, s3 := v.S3.Contents, sumOfS3(v)
 	diskPerByte := max(float64(s3.Disk)/float64(max(s3.Bytes, 1)), 1)
 	onDisks := func(bytes int64) int64 { return int64(float64(bytes) * diskPerByte) }
@@ -99,18 +128,7 @@ func (t *term) claimsOnTrash(
 		free, taken := space.OnDisks(space.Usable)+unfreed, storedOnDisks(v)-space.Freeable-unfreed
 		lacking = (free+taken)/10 - free
 	}
-	claims.Excess = min(max(int64(float64(lacking)/diskPerByte), 0), c.Trash.Bytes)
-
-	if !t.space.hasWaitingUpload(now) {
-		return claims
-	}
-	isComingAnyway := slices.ContainsFunc(adv.causes, func(c fullCause) bool { return c.passing && !c.byTrash })
-	helps := slices.ContainsFunc(adv.causes, func(c fullCause) bool { return c.byTrash }) ||
-		len(adv.causes) == 0 && t.canTrashSaveSlots(adv.observed, v.S3)
-	if helps && !isComingAnyway {
-		claims.ForUploads = max(s3.Bytes/trashStepDivisor, 1)
-	}
-	return claims
+	return min(max(int64(float64(lacking)/diskPerByte), 0), c.Trash.Bytes)
 }
 
 // mayNodeReturn reports whether a node is away, but not yet for so long that it counts as lost. Its volumes may have given
