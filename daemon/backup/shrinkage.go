@@ -18,7 +18,8 @@ const (
 )
 
 // Shrinkage says that a bucket has at most a third of the bytes that it had in an earlier run. An ordinary prune of a
-// backup program leaves more. Its JSON is part of the format.
+// backup program leaves more. If Is has a LossBegan, the bytes may have been overwritten instead. Its JSON is part of
+// the format.
 type Shrinkage struct {
 	Bucket  string        `json:"bucket,omitempty"` // "" for the whole store, if one of the runs lacks Sizes
 	Backup  uint64        `json:"backup"`           // the number of the earlier run
@@ -47,11 +48,33 @@ func (n *Metadata) NoteShrinkage(earlier []Run, now time.Time) {
 		}
 	}
 	for _, bucket := range slices.Sorted(maps.Keys(largest)) {
-		if s := largest[bucket]; s.Was.Objects >= leastObjects && 3*s.Is.Bytes <= s.Was.Bytes && !s.Is.NoTrash {
+		if s := largest[bucket]; s.Was.Objects >= leastObjects && s.IsSmaller() && !s.Is.NoTrash {
 			n.Shrunk = append(n.Shrunk, s)
 		}
 	}
+	n.noteOverwrites(earlier, told, now)
 	maps.DeleteFunc(n.Sizes, func(_ string, s s3backup.Size) bool { return s.Objects < leastObjects || s.NoTrash })
+}
+
+// IsSmaller reports whether the bucket has lost its bytes, and has not got others in their place.
+func (s Shrinkage) IsSmaller() bool { return 3*s.Is.Bytes <= s.Was.Bytes }
+
+// noteOverwrites adds the buckets that have lost most of their data without shrinking. told says when an earlier run
+// has last noticed a loss in each.
+func (n *Metadata) noteOverwrites(earlier []Run, told map[string]time.Time, now time.Time) {
+	for _, bucket := range slices.Sorted(maps.Keys(n.Sizes)) {
+		is := n.Sizes[bucket]
+		hasShrunk := slices.ContainsFunc(n.Shrunk, func(s Shrinkage) bool { return s.Bucket == bucket })
+		if hasShrunk || !is.LossBegan.After(told[bucket]) {
+			continue
+		}
+		for _, r := range slices.Backward(earlier) {
+			if r.Metadata != nil && r.Metadata.Store == n.Store && r.Began.Before(is.LossBegan) {
+				n.Shrunk = append(n.Shrunk, Shrinkage{Bucket: bucket, Backup: r.Number, Was: r.Metadata.Sizes[bucket], Is: is, Noticed: now})
+				break
+			}
+		}
+	}
 }
 
 // recentRuns returns the last run of n's store, and the others within shrinkSpan, the newest first.

@@ -198,6 +198,10 @@ func (f *backupFlags) warnOfShrinkage(cmd *cobra.Command, dir string, n *backup.
 	}
 	p := linePrinter{cmd.ErrOrStderr()}
 	for _, s := range n.Shrunk[:min(len(n.Shrunk), maxListed)] {
+		if !s.IsSmaller() {
+			p.linef("warning: most of %s was overwritten or deleted since backup %d", backup.URL(s.Bucket, ""), s.Backup)
+			continue
+		}
 		p.linef("warning: this backup has far less of %s than backup %d: %s with %s, instead of %d with %s", backup.URL(s.Bucket, ""), s.Backup,
 			volume.Count(s.Is.Objects, "object"), command.FormatBytes(s.Is.Bytes), s.Was.Objects, command.FormatBytes(s.Was.Bytes))
 	}

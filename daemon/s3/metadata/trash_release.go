@@ -226,6 +226,15 @@ func listTrashes(r *reader, p Page) Answer {
 	return a
 }
 
+// ReadTrashes is AllTrashes for a snapshot.
+func ReadTrashes(rows Reader) ([]BucketTrash, error) {
+	all, _, err := AllTrashes(context.Background(), func(_ context.Context, q Query) (Answer, error) {
+		q.Caller.Admin = true
+		return Ask(rows, q)
+	})
+	return all, err
+}
+
 // AllTrashes returns the descriptions of the trashes of all buckets, and the summary of their last page.
 func AllTrashes(ctx context.Context, ask func(context.Context, Query) (Answer, error)) (all []BucketTrash, _ *Summary, _ error) {
 	for page := (Page{}); ; {

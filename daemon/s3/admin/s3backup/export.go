@@ -12,6 +12,7 @@ import (
 	"weedd/daemon/s3/admin/admincall"
 	"weedd/daemon/s3/data/seal"
 	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/brake"
 	"weedd/volume"
 )
 
@@ -60,6 +61,8 @@ type Size struct {
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
 	NoTrash bool  `json:"no_trash,omitempty"`
+	// LossBegan is set while the status warns that the bucket has lost most of its data, also by overwrites.
+	LossBegan time.Time `json:"loss_began,omitzero"`
 }
 
 func (e *Exported) count(item metadata.Item) {
@@ -157,5 +160,25 @@ func writeMetadata(rows metadata.Reader, out io.Writer) (Exported, error) {
 		exported.count(item)
 		return lines.Encode(item)
 	})
-	return exported, err
+	if err != nil || !summary.Trash.IsChosen {
+		return exported, err
+	}
+	return exported, exported.noteLosses(rows, summary.Now)
+}
+
+// noteLosses sets Size.LossBegan. It does not wait for the brake, which is set up to a minute after an accident.
+func (e *Exported) noteLosses(rows metadata.Reader, now time.Time) error {
+	trashes, err := metadata.ReadTrashes(rows)
+	for _, t := range trashes {
+		size, exists := e.Sizes[t.Bucket]
+		if set := brake.Decide(t, now); set != nil {
+			size.LossBegan = set.Accident.Began
+		} else if t.Brake.Warns(now) {
+			size.LossBegan = t.Brake.Accident.Began
+		}
+		if exists {
+			e.Sizes[t.Bucket] = size
+		}
+	}
+	return err
 }

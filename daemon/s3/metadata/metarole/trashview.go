@@ -2,7 +2,6 @@ package metarole
 
 import (
 	"cmp"
-	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -72,10 +71,7 @@ func (m *trashMonitor) read(rows metadata.Reader, s *metadata.Summary) []metadat
 	if isRecent || !s.Trash.IsChosen {
 		return last
 	}
-	all, _, err := metadata.AllTrashes(context.Background(), func(_ context.Context, q metadata.Query) (metadata.Answer, error) {
-		q.Caller.Admin = true
-		return metadata.Ask(rows, q)
-	})
+	all, err := metadata.ReadTrashes(rows)
 	if err != nil {
 		return last // the error stops the member
 	}
