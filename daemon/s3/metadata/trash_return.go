@@ -61,6 +61,9 @@ func returnVersion(w *writer, a *access, item Return) error {
 	o.objectHead = s.newVersion(o.objectHead)
 	o.Meta.Lock = b.Lock.withDefault(Lock{}, w.state.Now)
 	o.Meta.ACL = b.brief().ReturningACL(o.Meta.ACL)
+	if t.Bucket != b.ID { // the deleted bucket may have had a setting that kept its ACLs from applying
+		o.Meta.ACL = rights.Private
+	}
 	if !o.isMultipart() { // the parts of an upload find their version by the row that insert writes
 		putBoth(w, idKey(contentTable, o.Content), ownerOfVersion(b, item.Key, o.objectHead), w.blobs(o.Content))
 	}

@@ -369,6 +369,20 @@ func TestAVersionReturnsWithoutItsLockAndAsTheBucketAllows(t *testing.T) {
 	equal(t, l.object("a").Modified, l.now)
 }
 
+func TestAVersionOfADeletedBucketReturnsPrivate(t *testing.T) {
+	l := newTrashLab(t)
+	put := l.put("a", l.content(10))
+	put.PutObject.Meta.ACL = rights.PublicRead
+	l.must(put)
+	good := l.now
+	l.pass(time.Hour)
+	l.must(l.delete("a"))
+	l.must(metadata.Command{Caller: admin, Bucket: photos, DeleteBucket: none})
+	l.must(metadata.Command{Caller: admin, Bucket: photos, CreateBucket: &metadata.CreateBucket{}})
+	l.must(l.returning(l.histories(good)[0]))
+	equal(t, l.object("a").Meta.ACL, rights.Private)
+}
+
 func TestTheRowOfABlobSaysWhetherItIsTrash(t *testing.T) {
 	l := newTrashLab(t)
 	upload := l.largeUpload("parts", 2)
