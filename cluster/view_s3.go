@@ -361,6 +361,8 @@ type S3Loss struct {
 	Bytes int64 `json:"bytes"`
 	// Objects counts the versions and uploads that lack those blobs. It is 0 while they are not counted, or are too many.
 	Objects int `json:"objects,omitempty"`
+	// InTrash says that the trash lacks blobs too. They are not counted.
+	InTrash bool `json:"in_trash,omitempty"`
 	// Known is false until the check has covered all that has happened. More may be lost meanwhile.
 	Known bool `json:"known"`
 	// Checked is the ViewS3.Doubt that the last complete check began with.

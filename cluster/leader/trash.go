@@ -168,7 +168,8 @@ func accidentProblems(trash cluster.S3Trash) (problems []cluster.ViewProblem) {
 			cluster.Bytes(a.LostBytes), cluster.Bytes(a.OfBytes), a.KeptUntil.UTC().Format(time.DateOnly))
 		p = withFirstStep(withHeadline(p, "a bucket has lost most of its data"),
 			"if that was meant, end this warning with weedd s3 trash %s --empty; "+
-				"if not, stop what has done it, and see what a rewind would bring back", bucket)
+				"if not, stop what has done it, and see what a rewind would bring back; "+
+				"its time may also be before some harmless changes", bucket)
 		// A time without a fraction would cover its whole second, and so the first deletions.
 		justBefore := a.Began.Add(-time.Nanosecond).UTC().Format("2006-01-02T15:04:05.000000000Z")
 		problems = append(problems, about(a.Bucket, withCommand(p, "", "weedd s3 rewind", bucket, "--at", justBefore))...)

@@ -184,7 +184,13 @@ func TestTheWarningOfALossInABucketWithVersionsEndsByItsAdvice(t *testing.T) {
 			h.s3("DELETE", "/photos/"+strings.Fields(line)[0], "")
 		}
 		preview := strings.TrimPrefix(h.c.AwaitProblemOfType("mass-deletion").Command, "weedd ")
-		h.run(0, lastRewind(t, h.run(0, preview+h.master)), "changed 103 keys")
+		time.Sleep(10 * time.Second)
+		tooLate := time.Now().Add(8*24*time.Hour - 5*time.Second).Format(time.RFC3339)
+		h.run(0, "s3 rewind s3://photos --apply --at "+tooLate+h.master, "nothing to change")
+		h.run(0, "s3 rewind s3://photos/2026/ --apply --at "+h.goodTime+h.master, "changed 1 key")
+		time.Sleep(10 * time.Second)
+		h.c.AwaitProblemOfType("mass-deletion") // most is still gone
+		h.run(0, lastRewind(t, h.run(0, preview+h.master)), "changed 102 keys")
 		h.wantFolder("", good)
 		time.Sleep(2 * time.Minute)
 		wantNoProblem(t, h.c, "mass-deletion")

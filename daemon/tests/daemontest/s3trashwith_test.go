@@ -208,6 +208,33 @@ func TestTheBackupAfterAnAccidentWarnsAndSparesTheOneBefore(t *testing.T) {
 	})
 }
 
+func TestTheBackupFromBeforeAMassOverwriteIsSpared(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1).keepTrashFor(aWeek)
+		putAll := func(content string) {
+			for i := range 110 {
+				h.s3("PUT", fmt.Sprint("/photos/", i), content)
+			}
+		}
+		putAll("a photo")
+		h.skipStoreTime(8 * 24 * time.Hour)
+		h.backUp()
+		time.Sleep(time.Minute)
+		putAll("ransom!")
+		backUp := func(says ...string) string {
+			out := h.command(t.Context(), h.c.Dial, h.backupLine()+" --keep-last 1")
+			if err := out.Want(0, says...); err != nil {
+				t.Fatal(err)
+			}
+			return out.Text()
+		}
+		backUp("most of s3://photos was overwritten or deleted since backup 1", "removed 0 backups")
+		if said := backUp("backup 1 stays until"); strings.Contains(said, "warning") {
+			t.Errorf("a later backup says %s", said)
+		}
+	})
+}
+
 func TestTheTrashOutlastsARotationOfTheEncryptionKey(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1).keepTrashFor(aWeek)
@@ -370,7 +397,9 @@ func TestAnObjectThatWasLostInTheTrashIsReportedAndRepairedAfterItsReturn(t *tes
 		h.s3("DELETE", "/photos/cat", "")
 		h.loseBlobs()
 		h.admin(0, "check", "lost trash")
-		h.rewindTo(at, "photos")
+		time.Sleep(time.Minute) // the leader learns of it
+		preview := h.run(0, "s3 rewind s3://photos --at "+at+" --master "+h.node().Self.MasterHTTP, "may come back unreadable")
+		h.run(1, lastRewind(t, preview), "weedd s3 check lists")
 		h.c.AwaitProblemOfType(cluster.ObjectsLost)
 		h.admin(1, "check", "of photos/cat")
 		h.restore(0, "s3:// --repair", "repaired 1 object")

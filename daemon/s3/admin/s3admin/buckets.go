@@ -314,6 +314,11 @@ func (s server) rewind(w http.ResponseWriter, r *http.Request) error {
 	return withBody(func(ctx context.Context, ask objects.Rewind) (objects.RewindStep, error) {
 		defer progress.Watch(ctx, time.Now)() // a large object takes minutes, and each call for it has a limit of its own
 		asAdmin := &s3request.Request{HTTP: r, Bucket: ask.Bucket, Caller: metadata.Caller{Admin: true}, Explain: explain, Now: s.Now}
-		return objects.New(s.Metadata, s.Blobs(), objects.Resizer{}).RewindStep(asAdmin, ask)
+		lost := s.Targets.View().LostBlobs() // before the step, which may take the lost objects from the trash
+		step, err := objects.New(s.Metadata, s.Blobs(), objects.Resizer{}).RewindStep(asAdmin, ask)
+		if step.Trash != nil {
+			step.Trash.LacksData = lost != nil && lost.InTrash
+		}
+		return step, err
 	})(w, r)
 }

@@ -264,11 +264,15 @@ func (r *rewindResult) failure() error {
 	switch failed := r.Actions[objects.Failed].Count; {
 	case failed > 0:
 		return fmt.Errorf("%s cannot be brought back", volume.Count(failed, "key"))
+	case r.Applied && r.mayBeUnreadable():
+		return errors.New("some of these objects may be unreadable; weedd s3 check lists them, and the command above undoes the rewind")
 	case r.Examined == 0:
 		return fmt.Errorf("%s has no versions, and nothing in the trash; a prefix must end with a slash", r.URL)
 	}
 	return nil
 }
+
+func (r *rewindResult) mayBeUnreadable() bool { return r.FromTrash > 0 && r.Trash.LacksData }
 
 var rewindHeadings = []struct {
 	action objects.RewindAction
@@ -323,13 +327,16 @@ func (r *rewindResult) writeNotesOnTrash(b *strings.Builder) {
 	if r.FromTrash > 0 {
 		fmt.Fprintf(b, "from the trash, without a copy: %s\n", command.FormatBytes(r.FromTrash))
 	}
+	if r.mayBeUnreadable() && !r.Applied {
+		fmt.Fprintln(b, "WARNING: the trash has lost data, as with a disk, so objects may come back unreadable, also in place of readable ones")
+	}
 	if trash.Off {
 		fmt.Fprintln(b, "this may be incomplete: the bucket's trash is off")
 	} else if trash.Incomplete {
 		fmt.Fprintln(b, "this may be incomplete: the trash does not have all that was deleted or overwritten since that time")
 	}
 	if trash.NoBucket {
-		fmt.Fprintln(b, "the bucket was deleted, and its settings do not come back; if its owner's key was stolen, give the new one another owner")
+		fmt.Fprintln(b, "the bucket was deleted; its settings do not come back, and its objects return private; if its owner's key was stolen, give the new one another owner")
 	} else if r.fromEarlierBucket {
 		fmt.Fprintf(b, "these objects are from a deleted bucket of the same name; the present one %s\n", describeAccess(trash))
 	}

@@ -12,7 +12,8 @@ import (
 type RewindTrash struct {
 	Incomplete bool `json:"incomplete,omitempty"` // it may lack something that was removed after the time to return to
 	Off        bool `json:"off,omitempty"`        // for this bucket
-	Warns      bool `json:"warns,omitempty"`      // its brake does, and this rewind of a folder will end that
+	Warns      bool `json:"warns,omitempty"`      // its brake does, and this rewind will end that, since it undoes all of the accident
+	LacksData  bool `json:"lacks_data,omitempty"` // some objects in the trash of some bucket have lost their bytes
 
 	NoBucket bool   `json:"no_bucket,omitempty"` // the bucket was deleted; only a preview works until it is created again
 	Owner    string `json:"owner,omitempty"`     // of the bucket, or of the deleted one
@@ -28,7 +29,11 @@ func (w *rewinder) listWithTrash() (keys []metadata.History, more bool, err erro
 	}
 	of := answer.Trashes[0]
 	w.trashRows = of.Usage.Rows
-	w.trash = &RewindTrash{Incomplete: !answer.Summary.Trash.IsCompleteAt(w.At, of, answer.Bucket), Warns: of.Brake.Warns(w.began) && !w.Exact}
+	undoesAccident := w.Prefix == "" && w.At.Before(of.Brake.Accident.Began)
+	w.trash = &RewindTrash{
+		Incomplete: !answer.Summary.Trash.IsCompleteAt(w.At, of, answer.Bucket),
+		Warns:      of.Brake.Warns(w.began) && undoesAccident,
+	}
 	switch b := answer.Bucket; {
 	case b != nil:
 		w.bucket = b

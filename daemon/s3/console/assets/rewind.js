@@ -12,7 +12,7 @@ import { Tally } from './tally.js';
 /** @typedef {{client: Client, bucket: string, prefix: string, onChange: () => void, usesTrash?: boolean}} Folder */
 /** @typedef {{at: string, after?: string, unchanged_since?: string, remove_newer?: boolean}} Query */
 /** @typedef {{key: string, action: string, size?: number, error?: string, modified?: string, from_trash?: boolean, from_earlier_bucket?: boolean}} Change */
-/** @typedef {{incomplete?: boolean, owner?: string, public_by?: string}} Trash */
+/** @typedef {{incomplete?: boolean, lacks_data?: boolean, owner?: string, public_by?: string}} Trash */
 /** @typedef {{now: string, examined: number, changes?: Change[], next?: string, trash?: Trash}} Step */
 
 // Each action of the gateway, as the preview and the outcome call it.
@@ -156,6 +156,7 @@ async function preview(folder, at, searching, signal) {
       el('p', {}, groups.size ? 'This differs from ' : 'The folder is as it was at ', el('b', {}, time(new Date(at), true)), groups.size ? ':' : '.'),
       el('div', {}, showGroups(groups, ['replace', 'undelete', 'remove', 'stays-deleted', 'failed'], 0)),
       isIncomplete && incompleteWarning(),
+      first.trash?.lacks_data && warning('The trash has lost data, as with a disk. Objects may come back unreadable, also in place of readable ones. Afterwards, weedd s3 check lists them.'),
       isFromEarlierBucket && earlierBucketWarning(first.trash ?? {}),
       size > 0 && soft(`The new versions take ${bytes(size)}.`),
       groups.has('newer') && el('div', { class: 'trial stack' }, showGroups(groups, ['newer'], 0),

@@ -104,6 +104,7 @@ type finding struct {
 
 	lacksTrash bool  // a rewind may make a loss of that
 	returns    int64 // metadata.Trash.Returns before the check
+	trashed    int64 // the objects in all of the trash, likewise
 }
 
 // stamp changes whenever a volume may have lost blobs, or got them back.
@@ -138,6 +139,7 @@ func (t *tally) update(ctx context.Context) error {
 	}
 	if failed == nil {
 		t.loss.Known, t.loss.Checked, t.loss.Objects = true, doubt, t.countObjects()
+		t.loss.InTrash = t.lacksTrash()
 		t.publish(new(t.loss))
 	}
 	return failed
@@ -221,13 +223,14 @@ func (t *tally) list(ctx context.Context, damaged map[volume.FileID]bool) error 
 
 // check counts the lost blobs of one volume, and publishes the new total of all volumes. It does so if the volume is
 // due. A volume with lost blobs is also counted again once it has rested and S3's metadata has changed, since that
-// change may have repaired or deleted their objects, or accepted the loss. So is one that lacks trash, after a rewind.
+// change may have repaired or deleted their objects, or accepted the loss. So is one that lacks trash, after a rewind or a release.
 func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.FileID]bool) error {
 	f, began := t.found[id], time.Now()
 	metadataChanged := f.index != t.summary.Index
 	mayBeMended := f.lost.Blobs > 0 && metadataChanged
 	mayHaveReturned := f.lacksTrash && f.returns != t.summary.Trash.Returns
-	mayHaveChanged := (mayBeMended || mayHaveReturned) && !began.Before(f.restUntil)
+	mayBeReleased := f.lacksTrash && t.summary.Trash.Usage.Objects < f.trashed
+	mayHaveChanged := (mayBeMended || mayHaveReturned || mayBeReleased) && !began.Before(f.restUntil)
 	if !f.due && !mayHaveChanged {
 		return nil
 	}
@@ -254,5 +257,6 @@ func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.File
 	// The volume rests for a multiple of the time that its check took, so that frequent writes cause little work.
 	*f = finding{stamp: f.stamp, lost: lost, owners: owners, index: t.summary.Index, restUntil: time.Now().Add(recountRest * time.Since(began))}
 	f.lacksTrash, f.returns = w.step.Counts.MissingTrash.Blobs > 0, t.summary.Trash.Returns
+	f.trashed = t.summary.Trash.Usage.Objects
 	return nil
 }

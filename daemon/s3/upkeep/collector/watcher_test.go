@@ -17,6 +17,7 @@ import (
 
 // watchLab runs a Watcher on the volumes of a lab, and plays the leading master.
 type watchLab struct {
+	lacksTrash bool // is expected
 	*fakeVolumes
 	*lab
 	watcher  collector.Watcher
@@ -63,7 +64,7 @@ func (w *watchLab) decide(change func()) {
 func (w *watchLab) expectLost(within time.Duration, objects int, blobs int64, when string) {
 	w.t.Helper()
 	w.pass(within)
-	want := cluster.S3Loss{Objects: objects, Blobs: blobs, Bytes: blobs * blobSize, Known: true, Checked: w.doubt}
+	want := cluster.S3Loss{Objects: objects, Blobs: blobs, Bytes: blobs * blobSize, InTrash: w.lacksTrash, Known: true, Checked: w.doubt}
 	if got := *w.watcher.Loss(); got != want {
 		w.t.Fatalf("%s: %+v, want %+v", when, got, want)
 	}
@@ -164,6 +165,7 @@ func TestLostTrashIsALossOnceItHasReturned(t *testing.T) {
 		l.remove("kept")
 		delete(l.volumes.files, 1)
 		w := startWatching(l)
+		w.lacksTrash = true
 		w.expectLost(time.Minute, 0, 0, "while it is in the trash")
 		want := collector.Counts{Trash: collector.Amount{Blobs: 2, Bytes: 2 * blobSize}, MissingTrash: collector.Amount{Blobs: 1, Bytes: blobSize}}
 		if got := l.walk(collector.CheckingMetadata); got.Counts != want || len(got.Missing) > 0 {
@@ -176,6 +178,22 @@ func TestLostTrashIsALossOnceItHasReturned(t *testing.T) {
 		}
 		back := &metadata.ReturnVersions{Items: []metadata.Return{{Key: "lost", From: a.Trashed[1].Ref}}}
 		l.must(metadata.Command{Bucket: photos, UndoableTo: time.Now().Add(-time.Second), ReturnVersions: back})
+		w.lacksTrash = false
 		w.expectLost(15*time.Second, 1, 1, "after a rewind")
+	})
+}
+
+func TestLostTrashIsForgottenOnceItIsErased(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.must(metadata.Command{ChangeTrash: &metadata.ChangeTrash{KeepFor: new(time.Hour)}})
+		l.put("lost", l.store(1))
+		l.remove("lost")
+		delete(l.volumes.files, 1)
+		w := startWatching(l)
+		w.lacksTrash = true
+		w.expectLost(time.Minute, 0, 0, "while it is in the trash")
+		l.must(metadata.Command{Bucket: photos, ChangeTrash: &metadata.ChangeTrash{Empty: &metadata.EmptyTrash{}}})
+		w.lacksTrash = false
+		w.expectLost(15*time.Second, 0, 0, "after it was erased")
 	})
 }
