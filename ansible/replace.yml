@@ -55,3 +55,13 @@
 
 - name: Update the other hosts
   ansible.builtin.import_playbook: roll.yml
+
+- name: Say what is left to do
+  hosts: weedd_operators[0]
+  gather_facts: false
+  tasks:
+    - name: Warn of the replaced hosts
+      ansible.builtin.debug:
+        msg: >-
+          WARNING: {{ groups['weedd_leaving'] | default([]) | join(', ') }} must never start weedd again: a master would
+          rejoin, and count toward the majority. Unplug it, or wipe its system disk. Then remove it from the inventory.

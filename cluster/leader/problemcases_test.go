@@ -142,6 +142,14 @@ var nodeCases = []problemCase{
 		time.Sleep(time.Minute) // the leader is no longer new
 		return l, func() { l.setMasters(taker) }
 	}},
+	{is: "master-down", when: "after a replaced host was back", command: "weedd master remove a:9333", cause: func(t *testing.T) (*lab, func()) {
+		l, third, former := grown(t, 0, "a", "b"), otherMaster, otherMaster
+		third.ID, third.Address = "m3", "m3:9333"
+		former.ID, former.Address, former.Alive = "a", "a:9333", false
+		l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "a"}})
+		l.setMasters(thisMaster, otherMaster, third, former)
+		return l, func() { l.setMasters(thisMaster, otherMaster, third) }
+	}},
 	{is: "master-unseen", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t)
 		l.setMasters(thisMaster, cluster.ViewMaster{Address: "m2:9332"})

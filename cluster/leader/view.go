@@ -552,6 +552,11 @@ func (a *adviser) masterProblems(usedVersion uint8, leaderIsNew bool) (out []clu
 				"the master that had the address %s is down; another master has that address now", name)
 			out = append(out, withFirstStep(p, "start weedd on each master's host where it does not run; "+
 				"if that master is permanently lost, run weedd master remove %s", m.RaftID))
+		case !m.Alive && isDrained(a.view, m.ID) && isOneMasterTooMany(a.view):
+			p := errorProblem(masterDown, "master %s is down, and its host was drained; "+
+				"it still counts, as after a replaced host has started again", name)
+			p = withFirstStep(p, "if that host is to stay, start it; if not, see that weedd never starts there again, and remove it")
+			out = append(out, withCommand(p, "", "weedd master remove", a.masterArgument(m)))
 		case !m.Alive:
 			p := errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
 			p.Planned = m.Stopped
@@ -567,3 +572,6 @@ func (a *adviser) masterProblems(usedVersion uint8, leaderIsNew bool) (out []clu
 	}
 	return out
 }
+
+// isOneMasterTooMany reports whether the masters survive no more losses than they would with one less.
+func isOneMasterTooMany(v *cluster.View) bool { return len(v.Masters) >= 4 && len(v.Masters)%2 == 0 }
