@@ -120,6 +120,11 @@ type kept struct {
 	row *trashed // nil if it is in the bucket
 }
 
+// isUpload reports whether a client has written the version, and no rewind has brought it back.
+func (v kept) isUpload() bool {
+	return !v.Marker && (v.Origin == 0 || v.row != nil && v.Origin == v.row.ref.Serial)
+}
+
 // history judges one key. Of the versions that existed at the time, the one of the highest rank was current.
 func (p *pastReader) history(key string) History {
 	h := History{Key: key}
@@ -128,9 +133,11 @@ func (p *pastReader) history(key string) History {
 		h.Latest = new(latest.listed(p.bucket, key))
 	}
 	var then kept
+	hasUpload := false // of a client, among the versions that are examined
 	holders := map[uint64]kept{} // of the bytes that have come back from the trash, by objectHead.Origin
 	examine := func(v kept) {
 		h.Examined++
+		hasUpload = hasUpload || v.isUpload()
 		if v.Origin != 0 && (v.row == nil || v.row.hasBytes()) {
 			holders[v.Origin] = v
 		}
@@ -142,7 +149,7 @@ func (p *pastReader) history(key string) History {
 	p.examineTrash(key, examine)
 
 	if then.object == nil {
-		h.Past = p.pastWithoutVersion(key, latest)
+		h.Past = p.pastWithoutVersion(key, latest != nil && latest.Origin != 0 && !hasUpload)
 		return h
 	}
 	h.Past = p.pastOf(then, latest)
@@ -222,9 +229,9 @@ func (p *pastReader) pastOf(then kept, latest *object) Past {
 
 // pastWithoutVersion judges a key of which no version is known that existed at the time. If the trash has an earlier one, the
 // key was deleted by then. An incomplete trash cannot tell that, since it may lack the version that came next. But a rewind
-// must be undoable in such a trash too, so a key that one has brought back counts as deleted.
-func (p *pastReader) pastWithoutVersion(key string, latest *object) Past {
-	if hasReturned := latest != nil && latest.Origin != 0; !p.isComplete && !hasReturned {
+// must be undoable in such a trash too, so a key that only rewinds have written since counts as deleted.
+func (p *pastReader) pastWithoutVersion(key string, hasOnlyReturned bool) Past {
+	if !p.isComplete && !hasOnlyReturned {
 		return PastUnknown
 	}
 	for range p.between(trashOfKey(p.bucket.name, key), p.firstRemovedLater(key)) {

@@ -369,6 +369,26 @@ func TestAVersionReturnsWithoutItsLockAndAsTheBucketAllows(t *testing.T) {
 	equal(t, l.object("a").Modified, l.now)
 }
 
+func TestAKeyThatWasOverwrittenWithoutATrashDoesNotCountAsDeleted(t *testing.T) {
+	l := newTrashLab(t)
+	put := func(size int64) time.Time {
+		l.must(l.put("a", l.content(size)))
+		l.pass(time.Hour)
+		return l.now.Add(-time.Minute)
+	}
+	first := put(1)
+	put(2)
+	l.must(adminUpdate(metadata.UpdateBucket{NoTrash: new(true)}))
+	second := l.now
+	l.pass(time.Hour)
+	third := put(3)
+	for _, at := range []time.Time{first, third} {
+		l.must(l.returning(l.histories(at)[0]))
+		l.pass(time.Hour)
+	}
+	equal(t, l.histories(second)[0].Past, metadata.PastUnknown)
+}
+
 func TestAVersionOfADeletedBucketReturnsPrivate(t *testing.T) {
 	l := newTrashLab(t)
 	put := l.put("a", l.content(10))
