@@ -20,12 +20,22 @@ func (d *Daemon) auditedMetadata() s3admin.Audited {
 	return s3admin.Audited{Store: d.master.store, Log: d.master.audit, Note: masterrole.SeatOf(d.master.Role).NoteRequest}
 }
 
+// mayTrashLackData reports whether blobs of the trash are lost, or a volume of S3 cannot be read now.
+func (d *Daemon) mayTrashLackData(ctx context.Context) bool {
+	s3 := d.master.metadata.View()
+	if lost := s3.LostBlobs(); lost != nil && lost.InTrash {
+		return true
+	}
+	return s3 != nil && d.collectionOf(s3.Store).HasUnreadable(ctx)
+}
+
 // adminRoutes returns all routes with which admins manage S3. Before they are served, the master must get its blobs.
 func (d *Daemon) adminRoutes() []web.Route {
 	m, audited := d.master, d.auditedMetadata()
 	routes := s3admin.Routes(s3admin.Options{
 		Metadata: audited, Blobs: func() blobs.Store { return m.restored }, Volumes: d.reservedVolumes, Masters: m.metadata, Issuers: d.issuers, Now: d.clock.Now,
-		Targets: s3admin.TargetOptions{Test: d.testTarget, Open: d.openTarget, View: m.metadata.View, Now: d.clock.Now, Dial: vnet.DialFunc(d.opts.Net)},
+		Targets:          s3admin.TargetOptions{Test: d.testTarget, Open: d.openTarget, View: m.metadata.View, Now: d.clock.Now, Dial: vnet.DialFunc(d.opts.Net)},
+		MayTrashLackData: d.mayTrashLackData,
 	})
 	m.adminCalls = &admincall.Master{
 		Metadata: audited, IsHeldElsewhere: m.metadata.IsHeldElsewhere, Keys: m.keys.Keys, Record: audited.Record, IsUnanimous: m.metadata.IsUnanimous,

@@ -163,7 +163,7 @@ func accidentProblems(trash cluster.S3Trash) (problems []cluster.ViewProblem) {
 	for _, a := range trash.Largest {
 		bucket := "s3://" + a.Bucket
 		p := warnProblem(massDeletion, "bucket %s has lost most of its older data: since %s, %s has deleted or "+
-			"replaced %d of its %d objects, %s of %s; they stay in the trash until %s, unless uploads need the room",
+			"replaced %d of its %d objects, %s of %s; the trash keeps its part of them until %s, unless uploads need the room",
 			a.Bucket, a.Began.UTC().Format("2006-01-02 15:04 UTC"), a.By, a.LostObjects, a.OfObjects,
 			cluster.Bytes(a.LostBytes), cluster.Bytes(a.OfBytes), a.KeptUntil.UTC().Format(time.DateOnly))
 		p = withFirstStep(withHeadline(p, "a bucket has lost most of its data"),

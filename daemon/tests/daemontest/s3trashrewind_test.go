@@ -196,3 +196,34 @@ func TestTheWarningOfALossInABucketWithVersionsEndsByItsAdvice(t *testing.T) {
 		wantNoProblem(t, h.c, "mass-deletion")
 	})
 }
+
+func TestARewindThatIsQuickerThanTheWarningPreventsIt(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newAccidentHost(t, metadata.Unversioned)
+		for i := range 100 {
+			h.s3("PUT", fmt.Sprint("/photos/", i), "one of many")
+		}
+		h.skipStoreTime(8 * 24 * time.Hour)
+		good := markTime()
+		h.deleteAllVersions()
+		h.run(0, "s3 rewind s3://photos --apply --at "+good+h.master, "back from deletion")
+		for range 18 {
+			wantNoProblem(t, h.c, "mass-deletion")
+			time.Sleep(10 * time.Second)
+		}
+	})
+}
+
+func TestTheUndoOfARewindKeepsWhatWasWrittenSince(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newAccidentHost(t, metadata.Unversioned)
+		h.overwriteAll()
+		time.Sleep(time.Minute)
+		undo := lastRewind(t, h.run(0, h.rewindLine()+" --apply", "changed 3 keys"))
+		time.Sleep(time.Second)
+		h.s3("PUT", "/photos/cat.jpg", "a new cat")
+		h.run(0, undo, "changed 2 keys")
+		h.wantObject("/photos/cat.jpg", "a new cat")
+		h.wantObject("/photos/empty", "ransom")
+	})
+}

@@ -16,6 +16,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 )
 
 const aWeek = 7 * 24 * time.Hour
@@ -388,6 +389,24 @@ func TestTheTrashOutlastsARecoveryAndIsNotSalvaged(t *testing.T) {
 	})
 }
 
+func TestARewindWarnsWhileAVolumeCannotBeRead(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		a := smallDisks{nodes: 1, disk: scaledDisk, object: 1 << 10, way: byS3, writers: 1, hasOwnMasters: true}.start(t)
+		a.c.Expect(warnings.Died...)
+		a.add(3)
+		rewind := "s3 rewind s3://docs --at " + markTime() + " --master " + a.c.Nodes[0].Self.MasterHTTP
+		a.keep(0)
+		if out := a.c.Weedd(rewind); out.Want(0, "would change 3 keys") != nil || strings.Contains(out.Text(), "WARNING") {
+			t.Fatal(out.Text())
+		}
+		a.c.Nodes[1].Kill()
+		time.Sleep(time.Minute)
+		if err := a.c.Weedd(rewind+" --apply").Want(1, "may be unreadable"); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestAnObjectThatWasLostInTheTrashIsReportedAndRepairedAfterItsReturn(t *testing.T) {
 	runParallel(t, func(t *testing.T) {
 		h := newS3BackupHost(t, 1).keepTrashFor(aWeek)
@@ -399,7 +418,7 @@ func TestAnObjectThatWasLostInTheTrashIsReportedAndRepairedAfterItsReturn(t *tes
 		h.admin(0, "check", "lost trash")
 		time.Sleep(time.Minute) // the leader learns of it
 		preview := h.run(0, "s3 rewind s3://photos --at "+at+" --master "+h.node().Self.MasterHTTP, "may come back unreadable")
-		h.run(1, lastRewind(t, preview), "weedd s3 check lists")
+		h.run(1, lastRewind(t, preview), "may be unreadable")
 		h.c.AwaitProblemOfType(cluster.ObjectsLost)
 		h.admin(1, "check", "of photos/cat")
 		h.restore(0, "s3:// --repair", "repaired 1 object")

@@ -314,10 +314,11 @@ func (s server) rewind(w http.ResponseWriter, r *http.Request) error {
 	return withBody(func(ctx context.Context, ask objects.Rewind) (objects.RewindStep, error) {
 		defer progress.Watch(ctx, time.Now)() // a large object takes minutes, and each call for it has a limit of its own
 		asAdmin := &s3request.Request{HTTP: r, Bucket: ask.Bucket, Caller: metadata.Caller{Admin: true}, Explain: explain, Now: s.Now}
-		lost := s.Targets.View().LostBlobs() // before the step, which may take the lost objects from the trash
+		isFirst := ask.After == "" // it asks before the step, which may take the lost objects from the trash
+		lacksData := isFirst && s.MayTrashLackData != nil && s.MayTrashLackData(ctx)
 		step, err := objects.New(s.Metadata, s.Blobs(), objects.Resizer{}).RewindStep(asAdmin, ask)
 		if step.Trash != nil {
-			step.Trash.LacksData = lost != nil && lost.InTrash
+			step.Trash.LacksData = lacksData
 		}
 		return step, err
 	})(w, r)

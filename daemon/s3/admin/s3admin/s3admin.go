@@ -34,6 +34,8 @@ type Options struct {
 	Issuers  *issuer.Set
 	Now      func() time.Time // the masters' time
 	Targets  TargetOptions
+	// MayTrashLackData reports whether objects might come back unreadable. It may be nil.
+	MayTrashLackData func(context.Context) bool
 }
 
 // server answers the routes. Each topic has a file, which lists its routes.

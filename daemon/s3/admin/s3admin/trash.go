@@ -66,7 +66,7 @@ func (s server) listTrash(ctx context.Context) (TrashList, error) {
 		}
 		list.Buckets = append(list.Buckets, listed)
 	}
-	list.Buckets = slices.DeleteFunc(list.Buckets, func(t BucketTrash) bool { return t.Oldest.IsZero() && !t.Off && t.BrakedUntil.IsZero() })
+	list.Buckets = slices.DeleteFunc(list.Buckets, func(t BucketTrash) bool { return t.Objects == 0 && !t.Off && t.BrakedUntil.IsZero() })
 	return list, err
 }
 

@@ -166,17 +166,12 @@ func writeMetadata(rows metadata.Reader, out io.Writer) (Exported, error) {
 	return exported, exported.noteLosses(rows, summary.Now)
 }
 
-// noteLosses sets Size.LossBegan. It does not wait for the brake, which is set up to a minute after an accident.
+// noteLosses sets Size.LossBegan.
 func (e *Exported) noteLosses(rows metadata.Reader, now time.Time) error {
 	trashes, err := metadata.ReadTrashes(rows)
 	for _, t := range trashes {
-		size, exists := e.Sizes[t.Bucket]
-		if set := brake.Decide(t, now); set != nil {
-			size.LossBegan = set.Accident.Began
-		} else if t.Brake.Warns(now) {
-			size.LossBegan = t.Brake.Accident.Began
-		}
-		if exists {
+		if size, exists := e.Sizes[t.Bucket]; exists {
+			size.LossBegan = brake.AccidentBegan(t, now)
 			e.Sizes[t.Bucket] = size
 		}
 	}

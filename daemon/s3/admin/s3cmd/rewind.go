@@ -39,7 +39,8 @@ disk space. An old version that is still in its bucket is copied instead; if the
 lacks the space for that, nothing is changed. In a store without a trash, the bucket must
 have versioning enabled.
 
-A rewind prints the command that undoes it. If it is interrupted, run it again.
+A rewind prints the command that undoes it. If it is interrupted, run it again; the first
+run has then printed the command that undoes both.
 
 An object that has no version that old is listed separately and left alone, because its
 old version may have expired. --remove-newer deletes these objects too.` + adminHelp,
@@ -153,11 +154,15 @@ func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects
 		return nil, err
 	}
 	trash := cmp.Or(preview.Trash, &objects.RewindTrash{})
-	if endsWarning := o.apply && trash.Warns && !trash.NoBucket; preview.writes == 0 && !endsWarning {
+	if endsWarning := trash.Warns && !trash.NoBucket; preview.writes == 0 && !endsWarning {
 		return preview, nil
 	}
 	if trash.NoBucket {
-		preview.create = o.cluster.CommandLine(cmd, "s3", "bucket", "add", ask.Bucket, "--owner", cmp.Or(trash.Owner, "KEY"))
+		words := []string{"s3", "bucket", "add", ask.Bucket}
+		if trash.Owner != "" {
+			words = append(words, "--owner", trash.Owner)
+		}
+		preview.create = o.cluster.CommandLine(cmd, words...)
 	}
 	ask.UnchangedSince = cmp.Or(ask.UnchangedSince, preview.first.Now)
 	preview.Apply = o.commandLine(cmd, ask)
@@ -168,15 +173,25 @@ func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects
 	if !o.apply || preview.checkRoom() != nil || preview.refusal != nil {
 		return preview, nil
 	}
-	undo := o.commandLine(cmd, objects.Rewind{Bucket: ask.Bucket, Prefix: ask.Prefix, At: preview.first.Now})
-	fmt.Fprintf(cmd.ErrOrStderr(), "changing %s; this undoes it, even if it is interrupted:\n  %s\n", volume.Count(preview.writes, "key"), undo)
+	undo := objects.Rewind{Bucket: ask.Bucket, Prefix: ask.Prefix, At: preview.first.Now}
+	fmt.Fprintf(cmd.ErrOrStderr(), "changing %s; if that is interrupted, this takes back all changes from now on, also those of clients:\n  %s\n",
+		volume.Count(preview.writes, "key"), o.commandLine(cmd, undo))
 	ask.Apply = true
 	result, err := o.walk(cmd, c, ask, "rewinding", preview.Examined)
 	if err != nil {
 		return nil, fmt.Errorf("%w\nthis goes on with it:\n  %s", err, preview.Apply)
 	}
-	result.Undo = undo
+	undo.UnchangedSince = timeOfStore(cmd, c, ask)
+	result.Undo = o.commandLine(cmd, undo)
 	return result, nil
+}
+
+// timeOfStore returns the time of the store's last change, by a preview of one key; zero if no master answers.
+func timeOfStore(cmd *cobra.Command, c *admin.Cluster, ask objects.Rewind) time.Time {
+	ask.Apply, ask.Exact = false, true
+	var step objects.RewindStep
+	_ = c.Post(cmd.Context(), s3admin.RewindPath, ask, &step) // the rewind is done, and its undo works without that time
+	return step.Now
 }
 
 // commandLine returns the command that carries out a rewind.
@@ -265,7 +280,7 @@ func (r *rewindResult) failure() error {
 	case failed > 0:
 		return fmt.Errorf("%s cannot be brought back", volume.Count(failed, "key"))
 	case r.Applied && r.mayBeUnreadable():
-		return errors.New("some of these objects may be unreadable; weedd s3 check lists them, and the command above undoes the rewind")
+		return errors.New("some of these objects may be unreadable; weedd status says why, and the command above undoes the rewind")
 	case r.Examined == 0:
 		return fmt.Errorf("%s has no versions, and nothing in the trash; a prefix must end with a slash", r.URL)
 	}
@@ -306,7 +321,9 @@ func (r *rewindResult) text() string {
 	what := fmt.Sprintf("%s as of %s", command.EscapeLine(r.URL), r.At.Format(time.RFC3339))
 	switch keys, bytes := volume.Count(r.writes, "key"), command.FormatBytes(r.Bytes); {
 	case r.Applied:
-		fmt.Fprintf(&b, "%s: changed %s, and copied %s; this undoes it:\n  %s\n", what, keys, bytes, r.Undo)
+		fmt.Fprintf(&b, "%s: changed %s, and copied %s; this undoes this run, but keeps what clients write later:\n  %s\n", what, keys, bytes, r.Undo)
+	case r.writes == 0 && r.Apply != "":
+		fmt.Fprintf(&b, "%s: nothing to change. This ends the status's warning of the loss:\n  %s\n", what, r.Apply)
 	case r.writes == 0:
 		fmt.Fprintf(&b, "%s: nothing to change\n", what)
 	case r.create != "":
@@ -328,7 +345,7 @@ func (r *rewindResult) writeNotesOnTrash(b *strings.Builder) {
 		fmt.Fprintf(b, "from the trash, without a copy: %s\n", command.FormatBytes(r.FromTrash))
 	}
 	if r.mayBeUnreadable() && !r.Applied {
-		fmt.Fprintln(b, "WARNING: the trash has lost data, as with a disk, so objects may come back unreadable, also in place of readable ones")
+		fmt.Fprintln(b, "WARNING: some data is lost, or on disks that are down, so objects may come back unreadable, also in place of readable ones")
 	}
 	if trash.Off {
 		fmt.Fprintln(b, "this may be incomplete: the bucket's trash is off")

@@ -6,14 +6,15 @@ import (
 
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
+	"weedd/daemon/s3/upkeep/brake"
 )
 
 // RewindTrash says what an admin should know of the trash before a rewind.
 type RewindTrash struct {
 	Incomplete bool `json:"incomplete,omitempty"` // it may lack something that was removed after the time to return to
 	Off        bool `json:"off,omitempty"`        // for this bucket
-	Warns      bool `json:"warns,omitempty"`      // its brake does, and this rewind will end that, since it undoes all of the accident
-	LacksData  bool `json:"lacks_data,omitempty"` // some objects in the trash of some bucket have lost their bytes
+	Warns      bool `json:"warns,omitempty"`      // its brake does or is about to, and this rewind will end that, since it undoes all of the accident
+	LacksData  bool `json:"lacks_data,omitempty"` // some objects may come back unreadable; only in the first step
 
 	NoBucket bool   `json:"no_bucket,omitempty"` // the bucket was deleted; only a preview works until it is created again
 	Owner    string `json:"owner,omitempty"`     // of the bucket, or of the deleted one
@@ -29,10 +30,9 @@ func (w *rewinder) listWithTrash() (keys []metadata.History, more bool, err erro
 	}
 	of := answer.Trashes[0]
 	w.trashRows = of.Usage.Rows
-	undoesAccident := w.Prefix == "" && w.At.Before(of.Brake.Accident.Began)
 	w.trash = &RewindTrash{
 		Incomplete: !answer.Summary.Trash.IsCompleteAt(w.At, of, answer.Bucket),
-		Warns:      of.Brake.Warns(w.began) && undoesAccident,
+		Warns:      w.Prefix == "" && w.At.Before(brake.AccidentBegan(of, w.began)),
 	}
 	switch b := answer.Bucket; {
 	case b != nil:

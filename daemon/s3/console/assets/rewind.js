@@ -156,7 +156,7 @@ async function preview(folder, at, searching, signal) {
       el('p', {}, groups.size ? 'This differs from ' : 'The folder is as it was at ', el('b', {}, time(new Date(at), true)), groups.size ? ':' : '.'),
       el('div', {}, showGroups(groups, ['replace', 'undelete', 'remove', 'stays-deleted', 'failed'], 0)),
       isIncomplete && incompleteWarning(),
-      first.trash?.lacks_data && warning('The trash has lost data, as with a disk. Objects may come back unreadable, also in place of readable ones. Afterwards, weedd s3 check lists them.'),
+      first.trash?.lacks_data && warning('Some data is lost, or on disks that are down. Objects may come back unreadable, also in place of readable ones.'),
       isFromEarlierBucket && earlierBucketWarning(first.trash ?? {}),
       size > 0 && soft(`The new versions take ${bytes(size)}.`),
       groups.has('newer') && el('div', { class: 'trial stack' }, showGroups(groups, ['newer'], 0),

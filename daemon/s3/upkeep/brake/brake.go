@@ -43,6 +43,18 @@ func Decide(t metadata.BucketTrash, now time.Time) *metadata.SetBrake {
 	return set
 }
 
+// AccidentBegan returns the beginning of a bucket's accident that no admin has answered; zero if there is none. It does
+// not wait for the brake, which is set up to a minute after the accident.
+func AccidentBegan(t metadata.BucketTrash, now time.Time) time.Time {
+	if set := Decide(t, now); set != nil {
+		return set.Accident.Began
+	}
+	if t.Brake.Warns(now) {
+		return t.Brake.Accident.Began
+	}
+	return time.Time{}
+}
+
 // losses adds up days of losses.
 type losses struct {
 	before               metadata.Usage

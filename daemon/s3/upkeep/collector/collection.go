@@ -142,6 +142,12 @@ func (c Collection) Unreadable(ctx context.Context) (ids []volume.ID, err error)
 	return ids, err
 }
 
+// HasUnreadable reports whether the leading master knows of a volume without an available copy, or with too few shards.
+func (c Collection) HasUnreadable(ctx context.Context) bool {
+	view, _ := c.troubled(ctx) // without a leader none is known
+	return slices.ContainsFunc(view.Volumes, cluster.ViewVolume.IsUnreadable)
+}
+
 // OutOfReach implements Volumes.
 func (c Collection) OutOfReach(ctx context.Context) (string, error) {
 	view, err := c.Master.Summary(ctx, cluster.ViewQuery{})
