@@ -172,6 +172,18 @@ class Module(unittest.TestCase):
         self.assertEqual(changes[1], "key policy put new %s -" % weedd_s3.GUARD)
         self.assertEqual(self.inputs.index(SECRET), 2)
 
+    def test_a_key_that_was_rotated_by_hand_keeps_its_new_secret(self):
+        made_up = "MFRGGZDFMZTWQ2LKNNWG"
+        for created, declared, want in [
+            ("later", {}, []), ("later", {"create_buckets": True}, ["key set app --create-buckets=true"]),
+            ("later", {"access_key": made_up}, ["key set app --access-key=%s --secret-file=/dev/stdin --create-buckets=false" % made_up]),
+            ("at first", {}, ["key set app %s --create-buckets=false" % self.CREDENTIALS]),
+        ]:
+            app = {"name": "app", "create_buckets": False, "created": "at first", "access_key": made_up,
+                   "access_keys": [{"access_key": made_up, "created": created}]}
+            self.LISTS = {**Module.LISTS, "key": {"keys": [app]}}
+            self.assertEqual(self.changes([{**self.APP, **declared}], secret="the leaked one"), want)
+
     def test_a_mistake_in_a_key_is_refused_before_any_change(self):
         for key, says in [({"admin": True}, "cannot become an admin key"), ({"policies": {"p": "{"}}, "policy p is no JSON"),
                           ({"policies": {"p": {"Statement": ["Deny"]}}}, "policy p is no JSON")]:

@@ -49,6 +49,8 @@ RIGHTS = ("read", "write", "own")  # each includes those before it
 SECONDS = {"m": 60, "h": 3600, "d": 86400}
 REFUSED = 1  # weedd's exit code
 GUARD = "ansible-is-changing-this-key"  # the name of a policy; see Store.guard
+ROTATED = ("key %(name)s was rotated by hand, and keeps its new secret, because the declared one may have leaked. "
+           "To declare it again, first put the new secret into its file, and then add access_key: %(id)s to its entry.")
 
 
 class Failure(Exception):
@@ -141,6 +143,13 @@ def shared_flags(key, old):
     return list_flags(key.get("attach"), old.get("attached"), "attach", "detach") + list_flags(key.get("groups"), old.get("groups"), "join", "leave")
 
 
+def was_rotated(old, access_key):
+    """Returns whether "weedd s3 key set --rotate" has given a key another access key than the declared one."""
+    is_made_up = re.fullmatch(r"[A-Z2-7]{20}", old.get("access_key", ""))
+    is_later = any(a["access_key"] == old["access_key"] and a["created"] != old["created"] for a in old.get("access_keys") or [])
+    return bool(is_made_up) and is_later and old["access_key"] != access_key
+
+
 def is_absent(item):
     return item.get("state") == "absent"
 
@@ -149,7 +158,7 @@ class Store:
     """The keys and buckets of a cluster. run(argv, stdin) returns the exit code and both outputs of "weedd s3 argv"."""
 
     def __init__(self, run, dry):
-        self.run, self.dry, self.changes = run, dry, []
+        self.run, self.dry, self.changes, self.warnings = run, dry, [], []
 
     def call(self, argv, stdin=None):
         code, out, err = self.run(argv, stdin)
@@ -197,7 +206,11 @@ class Store:
         return self.run(["key", "add", *credentials, "--", name], secret)[0] != REFUSED
 
     def put_key(self, key, secret, old, policies):
-        credentials = ["--access-key=" + (key.get("access_key") or key["name"]), "--secret-file=/dev/stdin"]
+        access_key = key.get("access_key") or key["name"]
+        credentials = ["--access-key=" + access_key, "--secret-file=/dev/stdin"]
+        if old is not None and was_rotated(old, access_key):  # the declared secret may be the one that has leaked
+            credentials = []
+            self.warnings.append(ROTATED % {"name": key["name"], "id": old["access_key"]})
         creates = bool(key.get("create_buckets"))
         settings = changed_flags(key, old, ["request_limit"])
         if key.get("admin") not in (None, (old or {}).get("admin", False)):
@@ -212,7 +225,7 @@ class Store:
         self.guard(key, policies)
         if old is None:
             self.change("key", "set", key["name"], credentials, secret)
-        elif old["create_buckets"] != creates or not self.has_secret(key["name"], credentials, secret):
+        elif old["create_buckets"] != creates or credentials and not self.has_secret(key["name"], credentials, secret):
             self.change("key", "set", key["name"], flags, secret)
         elif settings:
             self.change("key", "set", key["name"], settings)
@@ -324,6 +337,8 @@ def main():
         store.declare(params["access_keys"], params["secrets"], params["buckets"], params["policies"], params["groups"])
     except Failure as failure:
         module.fail_json(msg=str(failure), changed=len(store.changes) > 1)
+    for warning in store.warnings:
+        module.warn(warning)
     module.exit_json(changed=bool(store.changes), changes=store.changes,
                      diff={"prepared": "".join("weedd s3 %s\n" % change for change in store.changes)} if store.changes else {})
 
