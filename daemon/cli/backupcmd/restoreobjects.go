@@ -300,6 +300,7 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 	}
 	if len(r.Expiring) > 0 {
 		p.linef("warning: lifecycle rules delete restored objects that are old enough, within minutes, in: %s", nameSome(r.Expiring, len(r.Expiring)))
+		p.linef("  if a bucket's rules expire only old versions, its current objects stay, and you need not act")
 		p.linef("  to keep them, delete the bucket's rules if it has them, and run: %s", again("--no-lifecycle"))
 	}
 	if r.Uploads > 0 {
