@@ -4,8 +4,8 @@ import "time"
 
 // Apply only counts what a bucket loses. The leader decides whether that is an accident, and sends ChangeTrash.SetBrake.
 const (
-	// olderDataAge is how old an object must be for its loss to count. Locks and journals go earlier.
-	olderDataAge = 7 * 24 * time.Hour
+	// OlderDataAge is how old an object must be for its loss to count. Locks and journals go earlier.
+	OlderDataAge = 7 * 24 * time.Hour
 	// A removal keeps its burst open for the object's age divided by agePerGap, and at most for burstGap. So a journal
 	// or a heartbeat, whose objects live for minutes, makes no endless burst.
 	burstGap, agePerGap = 10 * time.Minute, 100
@@ -114,7 +114,7 @@ func (w *writer) countChange(b *bucket, was, is *object) {
 	}
 	age := max(now.Sub(was.Modified), now.Sub(was.written()))
 	if was.Origin != 0 { // a rewind has renewed its date, and the job that deleted it may run again
-		age = max(age, olderDataAge)
+		age = max(age, OlderDataAge)
 	}
 	t.Burst.extend(was.Size, age, now)
 	t.Burst.vote(w.remover, max(was.Size, 1))
@@ -122,7 +122,7 @@ func (w *writer) countChange(b *bucket, was, is *object) {
 		t.Today.Largest = t.Burst
 	}
 	switch {
-	case age >= olderDataAge:
+	case age >= OlderDataAge:
 		t.Today.Lost.add(was.Size)
 	case is == nil:
 		t.Today.Dropped.add(was.Size)

@@ -133,7 +133,7 @@ func (p *pastReader) history(key string) History {
 		h.Latest = new(latest.listed(p.bucket, key))
 	}
 	var then kept
-	hasUpload := false // of a client, among the versions that are examined
+	hasUpload := false           // of a client, among the versions that are examined
 	holders := map[uint64]kept{} // of the bytes that have come back from the trash, by objectHead.Origin
 	examine := func(v kept) {
 		h.Examined++

@@ -187,6 +187,7 @@ func TestTheWarningOfALossInABucketWithVersionsEndsByItsAdvice(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		tooLate := time.Now().Add(8*24*time.Hour - 5*time.Second).Format(time.RFC3339)
 		h.run(0, "s3 rewind s3://photos --apply --at "+tooLate+h.master, "nothing to change")
+		h.run(0, "s3 rewind s3://photos --apply --at 2029-01-01"+h.master, "nothing to change") // before the objects were there
 		h.run(0, "s3 rewind s3://photos/2026/ --apply --at "+h.goodTime+h.master, "changed 1 key")
 		time.Sleep(10 * time.Second)
 		h.c.AwaitProblemOfType("mass-deletion") // most is still gone
@@ -204,9 +205,10 @@ func TestARewindThatIsQuickerThanTheWarningPreventsIt(t *testing.T) {
 			h.s3("PUT", fmt.Sprint("/photos/", i), "one of many")
 		}
 		h.skipStoreTime(8 * 24 * time.Hour)
-		good := markTime()
+		good := time.Now().Add(8*24*time.Hour - time.Hour).Format(time.RFC3339)
 		h.deleteAllVersions()
-		h.run(0, "s3 rewind s3://photos --apply --at "+good+h.master, "back from deletion")
+		h.run(0, "s3 rewind s3://photos --apply --at "+good+h.master, "changed 103 keys")
+		h.run(0, "s3 trash"+h.master, "after a large loss")
 		for range 18 {
 			wantNoProblem(t, h.c, "mass-deletion")
 			time.Sleep(10 * time.Second)

@@ -76,6 +76,8 @@ type rewindResult struct {
 	room   s3import.Room // of the store, for the copies
 	writes int
 
+	undoKeepsUploads bool // that come after the rewind
+
 	fromEarlierBucket bool
 	create            string // the command that creates the bucket, if it was deleted
 	refusal           error  // of checkRecipient
@@ -154,7 +156,8 @@ func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects
 		return nil, err
 	}
 	trash := cmp.Or(preview.Trash, &objects.RewindTrash{})
-	if endsWarning := trash.Warns && !trash.NoBucket; preview.writes == 0 && !endsWarning {
+	endsWarning := trash.Warns && !trash.NoBucket && preview.Actions[objects.Failed].Count == 0
+	if preview.writes == 0 && !endsWarning {
 		return preview, nil
 	}
 	if trash.NoBucket {
@@ -182,7 +185,7 @@ func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects
 		return nil, fmt.Errorf("%w\nthis goes on with it:\n  %s", err, preview.Apply)
 	}
 	undo.UnchangedSince = timeOfStore(cmd, c, ask)
-	result.Undo = o.commandLine(cmd, undo)
+	result.Undo, result.undoKeepsUploads = o.commandLine(cmd, undo), !undo.UnchangedSince.IsZero()
 	return result, nil
 }
 
@@ -280,7 +283,7 @@ func (r *rewindResult) failure() error {
 	case failed > 0:
 		return fmt.Errorf("%s cannot be brought back", volume.Count(failed, "key"))
 	case r.Applied && r.mayBeUnreadable():
-		return errors.New("some of these objects may be unreadable; weedd status says why, and the command above undoes the rewind")
+		return errors.New("some of these objects may be unreadable; weedd status and weedd s3 check say more, and the command above undoes the rewind")
 	case r.Examined == 0:
 		return fmt.Errorf("%s has no versions, and nothing in the trash; a prefix must end with a slash", r.URL)
 	}
@@ -321,7 +324,11 @@ func (r *rewindResult) text() string {
 	what := fmt.Sprintf("%s as of %s", command.EscapeLine(r.URL), r.At.Format(time.RFC3339))
 	switch keys, bytes := volume.Count(r.writes, "key"), command.FormatBytes(r.Bytes); {
 	case r.Applied:
-		fmt.Fprintf(&b, "%s: changed %s, and copied %s; this undoes this run, but keeps what clients write later:\n  %s\n", what, keys, bytes, r.Undo)
+		fmt.Fprintf(&b, "%s: changed %s, and copied %s; this goes back to just before this run", what, keys, bytes)
+		if r.undoKeepsUploads {
+			b.WriteString(", but keeps what is uploaded from now on")
+		}
+		fmt.Fprintf(&b, ":\n  %s\n", r.Undo)
 	case r.writes == 0 && r.Apply != "":
 		fmt.Fprintf(&b, "%s: nothing to change. This ends the status's warning of the loss:\n  %s\n", what, r.Apply)
 	case r.writes == 0:

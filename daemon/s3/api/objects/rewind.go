@@ -99,6 +99,7 @@ type rewinder struct {
 	// These are set by a step that uses the trash.
 	trash     *RewindTrash
 	trashRows int64
+	dueBrake  *metadata.SetBrake // that the leader has not set yet; usually nil
 }
 
 // RewindStep carries out one step with the rights of r's caller. A key that fails does not stop the others.

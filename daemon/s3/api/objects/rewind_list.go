@@ -29,10 +29,10 @@ func (w *rewinder) listWithTrash() (keys []metadata.History, more bool, err erro
 		return nil, false, err
 	}
 	of := answer.Trashes[0]
-	w.trashRows = of.Usage.Rows
+	w.trashRows, w.dueBrake = of.Usage.Rows, brake.Decide(of, w.began)
 	w.trash = &RewindTrash{
 		Incomplete: !answer.Summary.Trash.IsCompleteAt(w.At, of, answer.Bucket),
-		Warns:      w.Prefix == "" && w.At.Before(brake.AccidentBegan(of, w.began)),
+		Warns:      w.Prefix == "" && brake.IsUndoneBy(of, w.At, w.UnchangedSince, w.began),
 	}
 	switch b := answer.Bucket; {
 	case b != nil:

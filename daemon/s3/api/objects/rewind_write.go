@@ -108,8 +108,14 @@ func (w *rewinder) sendBatch(command metadata.Command, batch []*RewindChange) {
 	}
 }
 
-// answerBrake ends the warning of the bucket's brake.
+// answerBrake ends the warning of the bucket's brake. A brake that is due is set first, for what has not come back.
 func (w *rewinder) answerBrake() error {
+	if w.dueBrake != nil {
+		set := metadata.Command{ChangeTrash: &metadata.ChangeTrash{SetBrake: w.dueBrake}}
+		if _, err := w.do(w.r, exactBucket(w.bucket), set); err != nil {
+			return err
+		}
+	}
 	_, err := w.do(w.r, exactBucket(w.bucket), metadata.Command{ChangeTrash: &metadata.ChangeTrash{AnswerBrake: &struct{}{}}})
 	return err
 }

@@ -55,6 +55,14 @@ func AccidentBegan(t metadata.BucketTrash, now time.Time) time.Time {
 	return time.Time{}
 }
 
+// IsUndoneBy reports whether a rewind of the whole bucket to a time brings back all that its unanswered accident has
+// destroyed. The older data had been there for a week. A rewind skips what was written after unchangedSince, if that is set.
+func IsUndoneBy(t metadata.BucketTrash, at, unchangedSince, now time.Time) bool {
+	began := AccidentBegan(t, now)
+	skipsAccident := !unchangedSince.IsZero() && unchangedSince.Before(began)
+	return at.Before(began) && began.Sub(at) <= metadata.OlderDataAge && !skipsAccident
+}
+
 // losses adds up days of losses.
 type losses struct {
 	before               metadata.Usage
