@@ -50,7 +50,7 @@ earlier ones, and the next one continues where it stopped.
 With S3, a backup also contains the buckets, objects and keys, as they were at one
 moment. It leaves out unfinished multipart uploads, and no object of the trash can be
 restored from it. It warns if a bucket of 100 objects or more has shrunk to a third or less
-since the last backup.
+since the last backup, or if the status warns that most of a bucket was overwritten.
 
 Each backup also checks the earlier ones. It looks for files in DIR that are missing or
 have changed their size. It also reads a part of the older data, so that everything is
@@ -164,9 +164,15 @@ func (f *backupFlags) run(cmd *cobra.Command, name string) error {
 		return err
 	}
 	defer cluster.Close()
+	fail := func(err error) error {
+		if prunes {
+			f.pruneAfterFailure(cmd, name, err, meter)
+		}
+		return f.explainFailure(cmd, name, err)
+	}
 	dir, err := beginBackup(ctx, place, cluster, meter)
 	if err != nil {
-		return f.explainFailure(cmd, name, err)
+		return fail(err)
 	}
 	result, err := backuprun.Run(ctx, cluster, dir, backuprun.Options{Prove: prove, Patience: f.patience, Progress: meter, Place: place.String(), AcceptedKeys: lostKeys})
 	meter.Done()
@@ -183,10 +189,7 @@ func (f *backupFlags) run(cmd *cobra.Command, name string) error {
 		meter.Noticef("warning: %v", closed)
 	}
 	if err != nil {
-		if prunes {
-			f.pruneAfterFailure(cmd, name, err, meter)
-		}
-		return f.explainFailure(cmd, name, err)
+		return fail(err)
 	}
 	f.warnOfShrinkage(cmd, name, result.Metadata)
 	return report.finish(cmd, f.json, pruneErr)

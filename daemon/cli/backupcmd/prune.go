@@ -43,7 +43,7 @@ A backup is not good either if it needs a missing encryption key: one that no ma
 at the last backup, or that is not in this host's key file. While the newest backup needs
 such a key, two more are kept: the last one that needs none, and the one after it.
 
-If a backup has far less of a bucket than the one before, that earlier one is kept until
+If a backup warns that a bucket has lost most of its data, the one before is kept until
 there is a backup from 30 days later, or until you give --accept-shrinking.
 
 If S3 has started again with empty metadata, the last backup of the old metadata is kept
@@ -87,7 +87,7 @@ func addRetentionFlags(cmd *cobra.Command, policy *backup.Retention) {
 	f.IntVar(&policy.Weekly, "keep-weekly", 0, "keep one backup for each of `N` weeks")
 	f.IntVar(&policy.Monthly, "keep-monthly", 0, "keep one backup for each of `N` months")
 	f.IntVar(&policy.Yearly, "keep-yearly", 0, "keep one backup for each of `N` years")
-	f.BoolVar(&policy.AcceptShrinking, "accept-shrinking", false, "do not spare the last backup from before a bucket shrank to a third or less")
+	f.BoolVar(&policy.AcceptShrinking, "accept-shrinking", false, "do not spare the last backup from before a bucket lost most of its data")
 }
 
 func pruneDir(cmd *cobra.Command, name string, flags command.BackupFlags, policy backup.Retention, dryRun bool) (*pruneResult, error) {

@@ -2,9 +2,11 @@ package daemontest_test
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"weedd/daemon/tests/daemontest"
+	"weedd/volume/base/vfs/faultfs"
 )
 
 func TestABackupPrunesInTheSameRun(t *testing.T) {
@@ -26,6 +28,16 @@ func TestABackupPrunesInTheSameRun(t *testing.T) {
 
 		h.put("", 100_000)
 		h.disk.SetSize(h.disk.Used() + 50_000)
+		h.run(1, h.backupLine()+" --keep-last 1", "is full", "removed 1 backup of 2")
+
+		h.disk.SetSize(1 << 30)
+		h.run(0, h.backupLine())
+		h.disk.SetFault(func(op faultfs.Op) error { // it has no room even for the first, empty file
+			if strings.HasSuffix(op.Path, "/writing") {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
 		h.run(1, h.backupLine()+" --keep-last 1", "is full", "removed 1 backup of 2")
 	})
 }
