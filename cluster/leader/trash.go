@@ -162,12 +162,16 @@ func emptyTrashAdvice(trash cluster.S3Trash) string {
 func accidentProblems(trash cluster.S3Trash) (problems []cluster.ViewProblem) {
 	for _, a := range trash.Largest {
 		bucket := "s3://" + a.Bucket
+		fate := "the trash keeps its part of them until " + a.KeptUntil.UTC().Format(time.DateOnly) + ", unless uploads need the room"
+		if a.Incomplete {
+			fate = "the trash no longer has all of them, so restore the rest from a backup"
+		}
 		p := warnProblem(massDeletion, "bucket %s has lost most of its older data: since %s, %s has deleted or "+
-			"replaced %d of its %d objects, %s of %s; the trash keeps its part of them until %s, unless uploads need the room",
+			"replaced %d of its %d objects, %s of %s; %s",
 			a.Bucket, a.Began.UTC().Format("2006-01-02 15:04 UTC"), a.By, a.LostObjects, a.OfObjects,
-			cluster.Bytes(a.LostBytes), cluster.Bytes(a.OfBytes), a.KeptUntil.UTC().Format(time.DateOnly))
+			cluster.Bytes(a.LostBytes), cluster.Bytes(a.OfBytes), fate)
 		p = withFirstStep(withHeadline(p, "a bucket has lost most of its data"),
-			"if that was meant, end this warning with weedd s3 trash %s --empty; "+
+			"if that was meant, or once you have all back, end this warning with weedd s3 trash %s --empty; "+
 				"if not, stop what has done it, and see what a rewind would bring back; "+
 				"its time may also be before some harmless changes", bucket)
 		// A time without a fraction would cover its whole second, and so the first deletions.

@@ -202,7 +202,7 @@ func (f *backupFlags) warnOfShrinkage(cmd *cobra.Command, dir string, n *backup.
 	p := linePrinter{cmd.ErrOrStderr()}
 	for _, s := range n.Shrunk[:min(len(n.Shrunk), maxListed)] {
 		if !s.IsSmaller() {
-			p.linef("warning: most of %s was overwritten or deleted since backup %d", backup.URL(s.Bucket, ""), s.Backup)
+			p.linef("warning: most of %s was overwritten or deleted since backup %d, unless a rewind has undone that", backup.URL(s.Bucket, ""), s.Backup)
 			continue
 		}
 		p.linef("warning: this backup has far less of %s than backup %d: %s with %s, instead of %d with %s", backup.URL(s.Bucket, ""), s.Backup,

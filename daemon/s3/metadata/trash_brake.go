@@ -55,6 +55,7 @@ type Brake struct {
 	From, Until time.Time // what was removed since From stays until Until
 	Accident    Accident  // zero once an admin has answered
 	Answered    time.Time // when an admin last rewound or emptied
+	LastBegan   time.Time // that of the last Accident; it stays after an answer
 }
 
 // Accident is what the leader has found when it set a brake.
@@ -90,7 +91,7 @@ func (t *BucketTrash) setBrake(c *SetBrake, now time.Time) {
 	if c.Until.After(b.Until) {
 		b.Until = c.Until
 	}
-	b.Accident = c.Accident
+	b.Accident, b.LastBegan = c.Accident, c.Accident.Began
 }
 
 // answerBrake ends the warning, and begins the counts anew so that it does not return. The trash stays as long as before.

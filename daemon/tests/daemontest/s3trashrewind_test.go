@@ -208,12 +208,48 @@ func TestARewindThatIsQuickerThanTheWarningPreventsIt(t *testing.T) {
 		good := time.Now().Add(8*24*time.Hour - time.Hour).Format(time.RFC3339)
 		h.deleteAllVersions()
 		h.run(0, "s3 rewind s3://photos --apply --at "+good+h.master, "changed 103 keys")
+		h.s3("DELETE", "/photos/cat.jpg", "")
 		h.run(0, "s3 trash"+h.master, "after a large loss")
 		for range 18 {
 			wantNoProblem(t, h.c, "mass-deletion")
 			time.Sleep(10 * time.Second)
 		}
 	})
+}
+
+func TestARewindThatBringsLittleBackLeavesTheWarning(t *testing.T) {
+	t.Parallel()
+	for name, spoil := range map[string]func(*accidentHost) (says string){
+		"the job runs again after the preview": func(h *accidentHost) string {
+			h.overwriteAll()
+			return "the trash keeps its part"
+		},
+		"the trash has given way": func(h *accidentHost) string {
+			release := metadata.ChangeTrash{Release: &metadata.ReleaseTrash{Of: metadata.AnyTrash, Bytes: 1 << 30}}
+			h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, ChangeTrash: &release})
+			return "restore the rest from a backup"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
+				h := newAccidentHost(t, metadata.Unversioned)
+				for i := range 100 {
+					h.s3("PUT", fmt.Sprint("/photos/", i), "one of many")
+				}
+				h.skipStoreTime(8 * 24 * time.Hour)
+				h.overwriteAll()
+				preview := strings.TrimPrefix(h.c.AwaitProblemOfType("mass-deletion").Command, "weedd ")
+				apply := lastRewind(t, h.run(0, preview+h.master))
+				time.Sleep(time.Second)
+				says := spoil(h)
+				h.run(0, apply, "nothing to change")
+				time.Sleep(2 * time.Minute)
+				if p := h.c.AwaitProblemOfType("mass-deletion"); !strings.Contains(p.What, says) {
+					t.Errorf("the status says: %s", p.What)
+				}
+			})
+		})
+	}
 }
 
 func TestTheUndoOfARewindKeepsWhatWasWrittenSince(t *testing.T) {

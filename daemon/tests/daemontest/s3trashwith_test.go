@@ -222,6 +222,8 @@ func TestTheBackupFromBeforeAMassOverwriteIsSpared(t *testing.T) {
 		h.backUp()
 		time.Sleep(time.Minute)
 		putAll("ransom!")
+		h.c.AwaitProblemOfType("mass-deletion")
+		h.do(metadata.Command{Bucket: metadata.BucketRef{Name: "photos"}, ChangeTrash: &metadata.ChangeTrash{AnswerBrake: &struct{}{}}}) // as a rewind that was undone
 		backUp := func(says ...string) string {
 			out := h.command(t.Context(), h.c.Dial, h.backupLine()+" --keep-last 1")
 			if err := out.Want(0, says...); err != nil {

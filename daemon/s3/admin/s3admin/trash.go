@@ -61,12 +61,12 @@ func (s server) listTrash(ctx context.Context) (TrashList, error) {
 	for _, t := range trashes {
 		off, exists := isOff[t.Bucket]
 		listed := BucketTrash{Name: t.Bucket, Objects: t.Usage.Objects, Bytes: t.Usage.Bytes, Oldest: t.Oldest, Newest: t.Newest, Deleted: !exists, Off: off}
-		if t.Brake.Until.After(s.Now()) {
+		if t.Brake.Until.After(s.Now()) && t.Usage.Objects > 0 {
 			listed.BrakedUntil = t.Brake.Until
 		}
 		list.Buckets = append(list.Buckets, listed)
 	}
-	list.Buckets = slices.DeleteFunc(list.Buckets, func(t BucketTrash) bool { return t.Objects == 0 && !t.Off && t.BrakedUntil.IsZero() })
+	list.Buckets = slices.DeleteFunc(list.Buckets, func(t BucketTrash) bool { return t.Objects == 0 && !t.Off })
 	return list, err
 }
 

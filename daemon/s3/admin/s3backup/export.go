@@ -61,7 +61,7 @@ type Size struct {
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
 	NoTrash bool  `json:"no_trash,omitempty"`
-	// LossBegan is set while the status warns that the bucket has lost most of its data, also by overwrites.
+	// LossBegan is set for 30 days after the bucket has lost most of its data, also by overwrites, and whatever a rewind has done.
 	LossBegan time.Time `json:"loss_began,omitzero"`
 }
 
@@ -172,6 +172,9 @@ func (e *Exported) noteLosses(rows metadata.Reader, now time.Time) error {
 	for _, t := range trashes {
 		if size, exists := e.Sizes[t.Bucket]; exists {
 			size.LossBegan = brake.AccidentBegan(t, now)
+			if size.LossBegan.IsZero() && now.Before(t.Brake.Until) {
+				size.LossBegan = t.Brake.LastBegan
+			}
 			e.Sizes[t.Bucket] = size
 		}
 	}

@@ -156,7 +156,7 @@ func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects
 		return nil, err
 	}
 	trash := cmp.Or(preview.Trash, &objects.RewindTrash{})
-	endsWarning := trash.Warns && !trash.NoBucket && preview.Actions[objects.Failed].Count == 0
+	endsWarning := trash.Warns && !trash.NoBucket && !preview.hasGaps()
 	if preview.writes == 0 && !endsWarning {
 		return preview, nil
 	}
@@ -223,6 +223,7 @@ func (o *rewindOptions) walk(cmd *cobra.Command, c *admin.Cluster, ask objects.R
 			result.first, result.Trash = step, step.Trash
 		}
 		result.add(step, o.limit)
+		ask.HasGaps = result.Trash != nil && result.hasGaps() // an older master has no trash, and may refuse the field
 		percent := min(100*result.Examined/cmp.Or(versions, step.Stored, 1), 100)
 		progress.Add(percent - shown)
 		shown, ask.After = percent, step.Next
@@ -288,6 +289,10 @@ func (r *rewindResult) failure() error {
 		return fmt.Errorf("%s has no versions, and nothing in the trash; a prefix must end with a slash", r.URL)
 	}
 	return nil
+}
+
+func (r *rewindResult) hasGaps() bool {
+	return r.Actions[objects.Failed].Count+r.Actions[objects.Changed].Count > 0
 }
 
 func (r *rewindResult) mayBeUnreadable() bool { return r.FromTrash > 0 && r.Trash.LacksData }
@@ -357,7 +362,7 @@ func (r *rewindResult) writeNotesOnTrash(b *strings.Builder) {
 	if trash.Off {
 		fmt.Fprintln(b, "this may be incomplete: the bucket's trash is off")
 	} else if trash.Incomplete {
-		fmt.Fprintln(b, "this may be incomplete: the trash does not have all that was deleted or overwritten since that time")
+		fmt.Fprintln(b, "this may be incomplete: the trash does not have all that was deleted or overwritten since that time; a backup may have the rest")
 	}
 	if trash.NoBucket {
 		fmt.Fprintln(b, "the bucket was deleted; its settings do not come back, and its objects return private; if its owner's key was stolen, give the new one another owner")

@@ -29,6 +29,7 @@ type Rewind struct {
 	UnchangedSince time.Time `json:"unchanged_since,omitzero"` // keys that were written later are left alone; zero for none
 	Apply          bool      `json:"apply,omitempty"`          // false for a preview
 	After          string    `json:"after,omitempty"`          // the Next of the step before
+	HasGaps        bool      `json:"has_gaps,omitempty"`       // a step before has had a key that LeavesGap
 }
 
 // RewindStep is the answer to a Rewind.
@@ -60,6 +61,9 @@ type RewindChange struct {
 	history metadata.History
 	err     error
 }
+
+// LeavesGap reports whether the key was to become as it was, and has not.
+func (c RewindChange) LeavesGap() bool { return c.Action == Failed || c.Action == Changed }
 
 func (c *RewindChange) bringsBack() bool { return c.Action == Replace || c.Action == Undelete }
 func (c *RewindChange) needsCopy() bool  { return c.bringsBack() && !c.FromTrash }
@@ -136,8 +140,8 @@ func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep
 	if quota.Bytes > 0 {
 		step.FreeBytes = new(max(quota.Bytes-usage.Bytes, 0))
 	}
-	hasFailed := func(c RewindChange) bool { return c.Action == Failed }
-	if isDone := w.Apply && step.Next == "" && !slices.ContainsFunc(step.Changes, hasFailed); isDone && w.trash != nil && w.trash.Warns {
+	hasGaps := w.HasGaps || slices.ContainsFunc(step.Changes, RewindChange.LeavesGap)
+	if isDone := w.Apply && step.Next == "" && !hasGaps; isDone && w.trash != nil && w.trash.Warns {
 		return step, w.answerBrake()
 	}
 	return step, r.Context().Err()

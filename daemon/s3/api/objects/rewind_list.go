@@ -30,9 +30,10 @@ func (w *rewinder) listWithTrash() (keys []metadata.History, more bool, err erro
 	}
 	of := answer.Trashes[0]
 	w.trashRows, w.dueBrake = of.Usage.Rows, brake.Decide(of, w.began)
+	isComplete := answer.Summary.Trash.IsCompleteAt(w.At, of, answer.Bucket)
 	w.trash = &RewindTrash{
-		Incomplete: !answer.Summary.Trash.IsCompleteAt(w.At, of, answer.Bucket),
-		Warns:      w.Prefix == "" && brake.IsUndoneBy(of, w.At, w.UnchangedSince, w.began),
+		Incomplete: !isComplete,
+		Warns:      isComplete && w.Prefix == "" && brake.IsUndoneBy(of, w.At, w.UnchangedSince, w.began),
 	}
 	switch b := answer.Bucket; {
 	case b != nil:

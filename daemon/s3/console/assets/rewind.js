@@ -10,7 +10,7 @@ import { now } from './relay.js';
 import { Tally } from './tally.js';
 
 /** @typedef {{client: Client, bucket: string, prefix: string, onChange: () => void, usesTrash?: boolean}} Folder */
-/** @typedef {{at: string, after?: string, unchanged_since?: string, remove_newer?: boolean}} Query */
+/** @typedef {{at: string, after?: string, unchanged_since?: string, remove_newer?: boolean, has_gaps?: boolean}} Query */
 /** @typedef {{key: string, action: string, size?: number, error?: string, modified?: string, from_trash?: boolean, from_earlier_bucket?: boolean}} Change */
 /** @typedef {{incomplete?: boolean, lacks_data?: boolean, owner?: string, public_by?: string}} Trash */
 /** @typedef {{now: string, examined: number, changes?: Change[], next?: string, trash?: Trash}} Step */
@@ -68,8 +68,9 @@ async function walk(folder, method, query, progress, signal) {
   const tally = new Tally();
   let first, after, examined = 0, isFromEarlierBucket = false, isIncomplete = false;
   do {
+    const has_gaps = tally.groups.has('failed') || tally.groups.has('changed') || undefined;
     /** @type {Step} */
-    const done = await step(folder, method, { ...query, after }, signal);
+    const done = await step(folder, method, { ...query, after, has_gaps }, signal);
     for (const change of done.changes ?? []) {
       const note = change.error ?? (change.modified && `of ${time(new Date(change.modified), true)}`);
       tally.add(change.action, change.key, change.from_trash ? 0 : change.size ?? 0, note);

@@ -93,7 +93,7 @@ func accidentOf(t metadata.BucketTrash) cluster.S3Accident {
 		by = "an admin with the cluster's token"
 	}
 	return cluster.S3Accident{
-		Bucket: t.Bucket, Began: a.Began, By: by, KeptUntil: t.Brake.Until,
+		Bucket: t.Bucket, Began: a.Began, By: by, KeptUntil: t.Brake.Until, Incomplete: !t.CompleteAfter.Before(a.Began),
 		LostObjects: a.Lost.Objects, LostBytes: a.Lost.Bytes, OfObjects: a.Of.Objects, OfBytes: a.Of.Bytes,
 	}
 }

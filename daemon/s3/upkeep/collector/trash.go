@@ -244,6 +244,8 @@ func (l *trashLoop) giveWay(ctx context.Context, reason string, want metadata.Re
 		sum.Add(result.Released)
 		if kind == metadata.UnbrakedTrash {
 			unbraked += result.Released.Bytes
+		} else {
+			l.opts.Log.Info("the trash of an accident gives way", "bucket", t.Bucket, "objects", result.Released.Objects)
 		}
 		t.Usage.Bytes -= result.Released.Bytes
 		t.Usage.RowBytes -= result.Released.RowBytes
