@@ -174,13 +174,12 @@ class Module(unittest.TestCase):
 
     def test_a_key_that_was_rotated_by_hand_keeps_its_new_secret(self):
         made_up = "MFRGGZDFMZTWQ2LKNNWG"
-        for created, declared, want in [
-            ("later", {}, []), ("later", {"create_buckets": True}, ["key set app --create-buckets=true"]),
-            ("later", {"access_key": made_up}, ["key set app --access-key=%s --secret-file=/dev/stdin --create-buckets=false" % made_up]),
-            ("at first", {}, ["key set app %s --create-buckets=false" % self.CREDENTIALS]),
+        for present, declared, want in [
+            (made_up, {}, []), (made_up, {"create_buckets": True}, ["key set app --create-buckets=true"]),
+            (made_up, {"access_key": made_up}, ["key set app --access-key=%s --secret-file=/dev/stdin --create-buckets=false" % made_up]),
+            ("APP01", {}, ["key set app %s --create-buckets=false" % self.CREDENTIALS]),
         ]:
-            app = {"name": "app", "create_buckets": False, "created": "at first", "access_key": made_up,
-                   "access_keys": [{"access_key": made_up, "created": created}]}
+            app = {"name": "app", "create_buckets": False, "access_key": present}
             self.LISTS = {**Module.LISTS, "key": {"keys": [app]}}
             self.assertEqual(self.changes([{**self.APP, **declared}], secret="the leaked one"), want)
 

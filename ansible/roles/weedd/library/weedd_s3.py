@@ -49,8 +49,8 @@ RIGHTS = ("read", "write", "own")  # each includes those before it
 SECONDS = {"m": 60, "h": 3600, "d": 86400}
 REFUSED = 1  # weedd's exit code
 GUARD = "ansible-is-changing-this-key"  # the name of a policy; see Store.guard
-ROTATED = ("key %(name)s was rotated by hand, and keeps its new secret, because the declared one may have leaked. "
-           "To declare it again, first put the new secret into its file, and then add access_key: %(id)s to its entry.")
+ROTATED = ("key %(name)s was rotated or added by hand, and keeps its secret, because the declared one may have leaked. "
+           "To declare it, first put its present secret into its file, and then add access_key: %(id)s to its entry.")
 
 
 class Failure(Exception):
@@ -144,10 +144,9 @@ def shared_flags(key, old):
 
 
 def was_rotated(old, access_key):
-    """Returns whether "weedd s3 key set --rotate" has given a key another access key than the declared one."""
-    is_made_up = re.fullmatch(r"[A-Z2-7]{20}", old.get("access_key", ""))
-    is_later = any(a["access_key"] == old["access_key"] and a["created"] != old["created"] for a in old.get("access_keys") or [])
-    return bool(is_made_up) and is_later and old["access_key"] != access_key
+    """Returns whether a key has an access key that weedd has made up, as with --rotate, in place of the declared one."""
+    present = old.get("access_key", "")
+    return present != access_key and re.fullmatch(r"[A-Z2-7]{20}", present) is not None
 
 
 def is_absent(item):
