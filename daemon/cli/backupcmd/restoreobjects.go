@@ -380,6 +380,7 @@ func printKeys(p linePrinter, r restore.ObjectReport, again func(flags ...string
 	}
 	p.linef("warning: with other rights or secrets than in the backup: %s", strings.Join(r.OtherRights, ", "))
 	p.linef("  to restore them with their rights, even revoked ones, and keys with the backup's secrets: %s", again(flags...))
+	p.linef("  if one of the backup's secrets has leaked, replace it right after that, by weedd s3 key set NAME --rotate or by the playbook site.yml")
 }
 
 func printOtherBackups(p linePrinter, numbers []uint64) {
