@@ -59,20 +59,31 @@ func (n *Metadata) NoteShrinkage(earlier []Run, now time.Time) {
 // IsSmaller reports whether the bucket has lost its bytes, and has not got others in their place.
 func (s Shrinkage) IsSmaller() bool { return 3*s.Is.Bytes <= s.Was.Bytes }
 
-// noteOverwrites adds the buckets that have lost most of their data without shrinking. told says when an earlier run
-// has last noticed a loss in each.
+// noteOverwrites adds the buckets that have had an accident, whether they have shrunk or not. It names the last run
+// from before the accident began. That beginning may be too early, or that of an earlier accident. So it also names
+// the last run of all, if the bucket has lost much since. told says when a run has last noticed a loss in each bucket.
 func (n *Metadata) noteOverwrites(earlier []Run, told map[string]time.Time, now time.Time) {
+	isOfOtherStore := func(r Run) bool { return r.Metadata == nil || r.Metadata.Store != n.Store }
+	runs := slices.DeleteFunc(slices.Clone(earlier), isOfOtherStore)
 	for _, bucket := range slices.Sorted(maps.Keys(n.Sizes)) {
 		is := n.Sizes[bucket]
-		hasShrunk := slices.ContainsFunc(n.Shrunk, func(s Shrinkage) bool { return s.Bucket == bucket })
-		if hasShrunk || !is.LossBegan.After(told[bucket]) {
+		if is.LossBegan.IsZero() || len(runs) == 0 {
 			continue
 		}
-		for _, r := range slices.Backward(earlier) {
-			if r.Metadata != nil && r.Metadata.Store == n.Store && r.Began.Before(is.LossBegan) {
-				n.Shrunk = append(n.Shrunk, Shrinkage{Bucket: bucket, Backup: r.Number, Was: r.Metadata.Sizes[bucket], Is: is, Noticed: now})
-				break
+		name := func(r Run) {
+			was := r.Metadata.Sizes[bucket]
+			isNamed := slices.ContainsFunc(n.Shrunk, func(s Shrinkage) bool { return s.Bucket == bucket && s.Backup == r.Number })
+			if hadData := was.Objects > 0 || r.Metadata.Sizes == nil; hadData && !isNamed {
+				n.Shrunk = append(n.Shrunk, Shrinkage{Bucket: bucket, Backup: r.Number, Was: was, Is: is, Noticed: now})
 			}
+		}
+		last := runs[len(runs)-1]
+		if was := last.Metadata.Sizes[bucket]; is.LostEver-was.LostEver >= max(was.Objects/4, leastObjects) {
+			name(last)
+		}
+		firstAfter, _ := slices.BinarySearchFunc(runs, is.LossBegan, func(r Run, t time.Time) int { return r.Began.Compare(t) })
+		if firstAfter > 0 && is.LossBegan.After(told[bucket]) {
+			name(runs[firstAfter-1])
 		}
 	}
 }

@@ -167,7 +167,7 @@ func (s *stack) save() Usage {
 	if s.latest == s.stored {
 		return s.change
 	}
-	s.w.countChange(s.bucket, s.stored.present(), s.latest.present())
+	s.w.countChange(s.bucket, s.key, s.stored, s.latest.present())
 	if s.stored != nil {
 		s.change.subtract(s.stored.usage(asLatest))
 		s.change.add(s.stored.usage(asOld))

@@ -59,6 +59,7 @@ type BucketTrash struct {
 	Today, Yesterday DayOfLosses
 	Burst            Burst // the latest
 	Brake            Brake
+	LostEver         int64 // the sum of the objects of all DayOfLosses.Lost
 }
 
 // TrashRef names a row of the trash among those of its key. Pass it on as a query gave it.

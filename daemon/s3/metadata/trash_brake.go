@@ -29,7 +29,7 @@ type DayOfLosses struct {
 	Before  Usage     // of the bucket, at the first change of that day
 	Lost    Amount    // older than a week, and deleted, hidden by a delete marker, or overwritten with other bytes
 	Dropped Amount    // younger, and deleted or hidden
-	Added   Amount    // under keys that had no object
+	Added   Amount    // under keys that had no object, and have not just lost one
 	Largest Burst     // by its Deficit; it may have begun earlier
 }
 
@@ -100,8 +100,9 @@ func (t *BucketTrash) answerBrake(now time.Time) {
 	t.Today, t.Yesterday, t.Burst = DayOfLosses{}, DayOfLosses{}, Burst{}
 }
 
-// countChange counts that a key's current object has changed from was to is. Each is nil if there is none.
-func (w *writer) countChange(b *bucket, was, is *object) {
+// countChange counts that a key's latest version has changed from before to the object is. Each is nil if there is none.
+func (w *writer) countChange(b *bucket, key string, before, is *object) {
+	was := before.present()
 	isSame := was == is || was != nil && is != nil && was.etag() == is.etag()
 	isAdminsRewind := w.rewinds && w.who.Admin // a key could hide its deletions in a rewind
 	if isSame || isAdminsRewind || !w.keepsTrash(b) {
@@ -110,7 +111,9 @@ func (w *writer) countChange(b *bucket, was, is *object) {
 	t, now := w.trashOf(b.name), w.state.Now
 	t.turnDay(now, b.Usage)
 	if was == nil {
-		t.countAdded(is.Size, now)
+		if !w.replacesLost(t, key, before, is) {
+			t.countAdded(is.Size, now)
+		}
 		return
 	}
 	age := max(now.Sub(was.Modified), now.Sub(was.written()))
@@ -125,9 +128,27 @@ func (w *writer) countChange(b *bucket, was, is *object) {
 	switch {
 	case age >= OlderDataAge:
 		t.Today.Lost.add(was.Size)
+		t.LostEver++
 	case is == nil:
 		t.Today.Dropped.add(was.Size)
 	}
+}
+
+// replacesLost reports whether a new object takes the name of another that was deleted since yesterday began. That is
+// an overwrite in two steps, and no gain. marker is the key's delete marker, or nil.
+func (w *writer) replacesLost(t *BucketTrash, key string, marker, is *object) bool {
+	if t.Today.Lost.Objects+t.Yesterday.Lost.Objects == 0 { // this spares most uploads the search
+		return false
+	}
+	yesterday := t.Today.Day.Add(-24 * time.Hour)
+	if marker != nil {
+		return !marker.Modified.Before(yesterday)
+	}
+	for row, value := range w.between(trashKey(t.Bucket, key, TrashRef{Removed: yesterday}), prefixEnd(trashOfKey(t.Bucket, key))) {
+		first := w.decodeTrashed(t.Bucket, row, value)
+		return first.hasBytes() && first.ref.Removed.Sub(first.Head.Modified) >= OlderDataAge && first.object().etag() != is.etag()
+	}
+	return false
 }
 
 // extend adds a removal to the burst, or begins the next one with it.

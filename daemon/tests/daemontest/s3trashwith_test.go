@@ -235,6 +235,13 @@ func TestTheBackupFromBeforeAMassOverwriteIsSpared(t *testing.T) {
 		if said := backUp("backup 1 stays until"); strings.Contains(said, "warning") {
 			t.Errorf("a later backup says %s", said)
 		}
+
+		putAll("a new photo")
+		h.skipStoreTime(8 * 24 * time.Hour)
+		backUp()
+		time.Sleep(time.Minute)
+		putAll("ransom again")
+		backUp("most of s3://photos was overwritten or deleted since backup 4", "backup 1 stays until", "backup 4 stays until")
 	})
 }
 

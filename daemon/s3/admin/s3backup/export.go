@@ -63,6 +63,8 @@ type Size struct {
 	NoTrash bool  `json:"no_trash,omitempty"`
 	// LossBegan is set for 30 days after the bucket has lost most of its data, also by overwrites, and whatever a rewind has done.
 	LossBegan time.Time `json:"loss_began,omitzero"`
+	// LostEver counts the objects that were deleted or overwritten when they were over a week old. Only differences count.
+	LostEver int64 `json:"lost_ever,omitempty"`
 }
 
 func (e *Exported) count(item metadata.Item) {
@@ -166,12 +168,12 @@ func writeMetadata(rows metadata.Reader, out io.Writer) (Exported, error) {
 	return exported, exported.noteLosses(rows, summary.Now)
 }
 
-// noteLosses sets Size.LossBegan.
+// noteLosses sets Size.LossBegan and Size.LostEver.
 func (e *Exported) noteLosses(rows metadata.Reader, now time.Time) error {
 	trashes, err := metadata.ReadTrashes(rows)
 	for _, t := range trashes {
 		if size, exists := e.Sizes[t.Bucket]; exists {
-			size.LossBegan = brake.AccidentBegan(t, now)
+			size.LossBegan, size.LostEver = brake.AccidentBegan(t, now), t.LostEver
 			if size.LossBegan.IsZero() && now.Before(t.Brake.Until) {
 				size.LossBegan = t.Brake.LastBegan
 			}

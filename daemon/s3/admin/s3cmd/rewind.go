@@ -76,6 +76,7 @@ type rewindResult struct {
 	room   s3import.Room // of the store, for the copies
 	writes int
 
+	isOfBucket       bool // and not of a prefix or an object
 	undoKeepsUploads bool // that come after the rewind
 
 	fromEarlierBucket bool
@@ -212,6 +213,7 @@ func (o *rewindOptions) commandLine(cmd *cobra.Command, ask objects.Rewind) stri
 // walk has the masters take all steps, and adds them up. versions is how many they will examine; 0 if that is not known.
 func (o *rewindOptions) walk(cmd *cobra.Command, c *admin.Cluster, ask objects.Rewind, what string, versions int64) (*rewindResult, error) {
 	result := &rewindResult{URL: backup.URL(ask.Bucket, ask.Prefix), At: ask.At, Applied: ask.Apply, Actions: map[objects.RewindAction]rewoundKeys{}}
+	result.isOfBucket = ask.Prefix == ""
 	progress, shown := command.NewProgress(cmd.ErrOrStderr(), what, 100, false), int64(0)
 	defer progress.Done()
 	for more := true; more; more = ask.After != "" {
@@ -285,6 +287,8 @@ func (r *rewindResult) failure() error {
 		return fmt.Errorf("%s cannot be brought back", volume.Count(failed, "key"))
 	case r.Applied && r.mayBeUnreadable():
 		return errors.New("some of these objects may be unreadable; weedd status and weedd s3 check say more, and the command above undoes the rewind")
+	case r.Examined == 0 && r.isOfBucket:
+		return fmt.Errorf("%s has no versions, and nothing in the trash", r.URL)
 	case r.Examined == 0:
 		return fmt.Errorf("%s has no versions, and nothing in the trash; a prefix must end with a slash", r.URL)
 	}
