@@ -389,6 +389,22 @@ func TestAKeyThatWasOverwrittenWithoutATrashDoesNotCountAsDeleted(t *testing.T) 
 	equal(t, l.histories(second)[0].Past, metadata.PastUnknown)
 }
 
+func TestJunkUnderTheNameOfALostObjectIsNoGain(t *testing.T) {
+	for _, versioning := range []metadata.Versioning{metadata.Unversioned, metadata.VersioningEnabled} {
+		l := newTrashLab(t)
+		if versioning != metadata.Unversioned {
+			l.must(adminUpdate(metadata.UpdateBucket{Versioning: &versioning}))
+		}
+		l.must(l.put("a", l.content(10)))
+		l.pass(2 * trashWeek)
+		l.must(l.delete("a"))
+		l.must(l.put("a", l.content(20)))
+		l.must(l.put("new", l.content(5)))
+		today := l.ask(metadata.Query{Trashes: &metadata.Page{}}).Trashes[0].Today
+		equal(t, []metadata.Amount{today.Lost, today.Added}, []metadata.Amount{{Objects: 1, Bytes: 10}, {Objects: 1, Bytes: 5}})
+	}
+}
+
 func TestAVersionOfADeletedBucketReturnsPrivate(t *testing.T) {
 	l := newTrashLab(t)
 	put := l.put("a", l.content(10))

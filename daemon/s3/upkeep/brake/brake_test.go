@@ -59,13 +59,6 @@ func TestEachAccidentSetsTheBrake(t *testing.T) {
 				l.pass(time.Minute)
 			}
 		}},
-		{"a deletion, and junk under the same names", byOther, func(l *lab) {
-			keys := l.keys("")
-			l.removeAs(l.other, keys...)
-			for _, key := range keys {
-				l.putAs(l.other, key, 4*mib)
-			}
-		}},
 		{"deleted versions", byOther, (*lab).deleteAllVersions},
 		{"a deleted bucket", byOther, func(l *lab) {
 			l.deleteAllVersions()

@@ -212,6 +212,7 @@ func TestTrashThatABackupHoldsIsNotReleasedInVain(t *testing.T) {
 		l.lead(time.Minute)
 		l.wantTrash("of what was deleted before the backup", "photos", 0)
 		l.wantTrash("of what was deleted during the backup", "cache", 50)
+		l.wantIdle("while all is held")
 	})
 }
 
