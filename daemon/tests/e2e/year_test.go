@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -32,7 +33,7 @@ const (
 )
 
 // TestYear has restic back up to a host with small disks in memory, and prune, once for each week.
-// E2E_WEEKS, E2E_DISKS and E2E_DISK_MIB change its size.
+// E2E_WEEKS, E2E_DISKS and E2E_DISK_MIB change its size. The trash lasts about one of its weeks, or E2E_TRASH_FOR.
 func TestYear(t *testing.T) {
 	if exec.Command("env", "PATH="+clientsPath(), "restic", "version").Run() != nil {
 		notChecked(t, "a year of backups: restic is not installed; E2E_S3_CLIENTS may name the directory of programs")
@@ -78,7 +79,7 @@ func year(t *testing.T) {
 func startYearHost(t *testing.T) sizedHost {
 	size := fmt.Sprintf("size=%dm", numbersIn(t, "E2E_DISK_MIB", "768")[0])
 	h := newSizedHost(t, numbersIn(t, "E2E_DISKS", "6")[0], func(path string) { mustRun(t, "mount", "-t", "tmpfs", "-o", size, "disk", path) })
-	h.env = append(h.env, "WEEDD_MASTER_CODE_AFTER=1s", "WEEDD_S3_GARBAGE_AFTER=1s", "WEEDD_S3_TRASH_FOR=7d") // the trash only gives way
+	h.env = append(h.env, "WEEDD_MASTER_CODE_AFTER=1s", "WEEDD_S3_GARBAGE_AFTER=1s", "WEEDD_S3_TRASH_FOR="+cmp.Or(os.Getenv("E2E_TRASH_FOR"), "10s"))
 	h.startWhole()
 	return h
 }
