@@ -73,7 +73,7 @@ type ObjectReport struct {
 	// Problems are sentences about anything else that is missing.
 	Problems []string `json:"problems,omitempty"`
 	// Warnings are sentences about restored policies with a denial that no request can meet, about targets and a trash that differ,
-	// and in a dry run about too little room.
+	// about public buckets, and in a dry run about too little room.
 	Warnings []string `json:"warnings,omitempty"`
 
 	// KeysLeftOut are the keys of the backup that the store lacks. So it lacks their rights, too.

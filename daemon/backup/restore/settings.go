@@ -114,6 +114,10 @@ func (r *settingsRestore) ensureBucket(ctx context.Context, saved *metadata.Buck
 		return answer.Bucket, err
 	}
 	r.report.Buckets++
+	if by := saved.PublicBy(); by != "" { // it may have been closed since
+		r.report.Warnings = append(r.report.Warnings,
+			fmt.Sprintf("bucket %s was public by its %s when the backup was made, and comes back so", saved.Name, by))
+	}
 	if r.opt.DryRun {
 		return &metadata.Bucket{Name: saved.Name, Created: saved.Created, ACL: saved.ACL, Import: saved.Import}, nil
 	}
