@@ -283,7 +283,7 @@ func (r backupReport) finish(cmd *cobra.Command, asJSON bool, pruneErr error) er
 // explainFailure says why no backup was written, and what to do.
 func (f *backupFlags) explainFailure(cmd *cobra.Command, path string, err error) error {
 	const kept = "Earlier backups are unharmed, and the next one continues with what was saved"
-	makeRoom := "Make room, for example with `weedd backup prune " + f.place.Quote(path) + " --keep-daily 7`"
+	makeRoom := "Add space, or keep fewer backups: `weedd backup prune " + f.place.Quote(path) + " --keep-daily 7 --dry-run` shows what that rule would remove"
 	switch {
 	case cmd.Context().Err() != nil:
 		return fmt.Errorf("interrupted. %s", kept)

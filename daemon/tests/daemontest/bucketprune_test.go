@@ -80,7 +80,9 @@ func TestAPruneMakesRoomInAFullBucket(t *testing.T) {
 		l.setQuota(metadata.Quota{Bytes: full.Bytes - 1})
 		l.put("", 50_000)
 		said := l.inVault(1, "backup URL MASTER", "the bucket is full")
-		l.inVault(0, advisedIn(t, said, "backup prune"), "removed 1 backup of 2")
+		preview := advisedIn(t, said, "backup prune")
+		l.inVault(0, preview, "would remove 1 backup of 2")
+		l.inVault(0, strings.TrimSuffix(preview, " --dry-run"), "removed 1 backup of 2")
 		l.inVault(0, "backup URL MASTER")
 
 		l.setQuota(metadata.Quota{})
