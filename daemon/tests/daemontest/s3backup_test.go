@@ -245,7 +245,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 		if exit, said := h.runUntil(line, 1<<20, func(interrupt func()) { interrupt() }); exit == 0 {
 			t.Fatalf("the restore was not interrupted: %s", said)
 		}
-		h.restore(0, "", "1 open multipart upload")
+		h.restore(0, "", "1 open multipart upload", "bucket public was public by its acl")
 		h.wantState(want)
 		h.restore(0, "--json", `"unchanged": 5`, `"objects": 0`)
 		if got, err := h.node().Read(fid); err != nil || !bytes.Equal(got, h.files[fid]) {
