@@ -108,13 +108,16 @@ const progressLine = () => el('p', { role: 'status', class: 'soft' });
 /** @param {Folder} folder */
 const nameOf = ({ bucket, prefix }) => visible(`${bucket}/${prefix}`);
 
-/** @param {Folder} folder */
-export function rewind(folder) {
+/**
+ * @param {Folder} folder
+ * @param {string} chosen is the time that the dialog suggests
+ */
+export function rewind(folder, chosen = time(new Date(now() - 3600e3)).replace(' ', 'T')) {
   const local = time(new Date(now()), true).replace(' ', 'T'), progress = progressLine();
-  const at = el('input', { type: 'datetime-local', step: 1, required: true, value: time(new Date(now() - 3600e3)).replace(' ', 'T'), max: local });
+  const at = el('input', { type: 'datetime-local', step: 1, required: true, value: chosen, max: local });
   const usesTrash = checkbox();
   usesTrash.checked = may.operate;
-  const withToken = async () => await askForToken() && rewind(folder);
+  const withToken = async () => await askForToken() && rewind(folder, at.value);
   const trash = may.operate ? option('Use the trash too', usesTrash, 'It has what was deleted or overwritten in the last days, also without versioning.')
     : el('p', { class: 'soft' }, 'A key rewinds from the bucket’s versions. Only the admin’s token can use the trash too. ',
       may.giveToken && button('Enter the token…', withToken, { class: 'link' }));
