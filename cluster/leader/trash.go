@@ -164,7 +164,7 @@ func accidentProblems(trash cluster.S3Trash) (problems []cluster.ViewProblem) {
 		bucket := "s3://" + a.Bucket
 		fate := "the trash keeps its part of them until " + a.KeptUntil.UTC().Format(time.DateOnly) + ", unless uploads need the room"
 		if a.Incomplete {
-			fate = "the trash no longer has all of them, so restore the rest from a backup"
+			fate = "the trash may no longer have all of them, so restore the rest from a backup"
 		}
 		p := warnProblem(massDeletion, "bucket %s has lost most of its older data: since %s, %s has deleted or "+
 			"replaced %d of its %d objects, %s of %s; %s",

@@ -1,6 +1,9 @@
 package metadata
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Apply only counts what a bucket loses. The leader decides whether that is an accident, and sends ChangeTrash.SetBrake.
 const (
@@ -31,6 +34,7 @@ type DayOfLosses struct {
 	Dropped Amount    // younger, and deleted or hidden
 	Added   Amount    // under keys that had no object, and have not just lost one
 	Largest Burst     // by its Deficit; it may have begun earlier
+	First   time.Time // when the first burst began that has added to Lost
 }
 
 // Burst is a series of deletions and overwrites. It ends with a pause, or once as many bytes were added as it has removed.
@@ -129,6 +133,7 @@ func (w *writer) countChange(b *bucket, key string, before, is *object) {
 	case age >= OlderDataAge:
 		t.Today.Lost.add(was.Size)
 		t.LostEver++
+		t.Today.First = cmp.Or(t.Today.First, t.Burst.Began)
 	case is == nil:
 		t.Today.Dropped.add(was.Size)
 	}

@@ -3,6 +3,7 @@
 package brake
 
 import (
+	"slices"
 	"time"
 
 	"weedd/daemon/s3/metadata"
@@ -97,7 +98,28 @@ func (l losses) isAccident() bool {
 	gone := sum(l.lost, l.dropped)
 	lostMostBytes := isMost(l.lost.Bytes, gone.Bytes-l.added.Bytes, l.before.Bytes) && l.lost.Bytes > 0
 	lostMostObjects := isMost(l.lost.Objects, gone.Objects-l.added.Objects, l.before.Objects) && l.lost.Bytes >= 2*l.added.Bytes
-	return l.lost.Objects >= leastObjects && (lostMostBytes || l.before.OldVersions > 0 && lostMostObjects)
+	return l.lost.Objects >= leastObjects && (lostMostBytes || l.isWipe() || l.before.OldVersions > 0 && lostMostObjects)
+}
+
+// isWipe reports whether two thirds of the bucket were older data that is gone, and one burst has taken as much. Uploads
+// excuse that only if they are three quarters of the loss.
+func (l losses) isWipe() bool {
+	isMost := func(bytes int64) bool { return bytes > 0 && 3*bytes >= 2*l.before.Bytes }
+	hasLargeBurst := slices.ContainsFunc(l.days, func(d metadata.DayOfLosses) bool { return isMost(d.Largest.Deficit) })
+	gained := l.added.Bytes - l.dropped.Bytes
+	return isMost(l.lost.Bytes) && hasLargeBurst && 4*gained < 3*l.lost.Bytes
+}
+
+// firstWave returns when the losses began on the first day on which they came in several bursts; zero if on none. On
+// such a day the largest burst misses over a twentieth of the bucket, and far more than a prune after a backup would.
+func (l losses) firstWave() time.Time {
+	for _, d := range l.days {
+		missed := d.Lost.Bytes + d.Dropped.Bytes - d.Largest.Deficit
+		if !d.First.IsZero() && missed > l.before.Bytes/20 && missed >= 3*d.Added.Bytes {
+			return d.First
+		}
+	}
+	return time.Time{}
 }
 
 // accident describes the losses by the largest burst of the day on which they began. That is the earlier day only if it
@@ -110,11 +132,15 @@ func (l losses) accident() metadata.Accident {
 	if hadBegun || first.Largest.Deficit > burst.Deficit {
 		burst = first.Largest
 	}
+	began := burst.Began
+	if wave := l.firstWave(); !wave.IsZero() && wave.Before(began) {
+		began = wave
+	}
 	// A restore may have brought the older data since.
 	of := metadata.Amount{Objects: max(l.before.Objects, l.lost.Objects), Bytes: max(l.before.Bytes, l.lost.Bytes)}
 	lost := metadata.Amount{ // without the young objects that have only come and gone
 		Objects: min(l.lost.Objects+max(l.dropped.Objects-l.added.Objects, 0), of.Objects),
 		Bytes:   min(l.lost.Bytes+max(l.dropped.Bytes-l.added.Bytes, 0), of.Bytes),
 	}
-	return metadata.Accident{Began: burst.Began, By: burst.By, Lost: lost, Of: of}
+	return metadata.Accident{Began: began, By: burst.By, Lost: lost, Of: of}
 }

@@ -59,6 +59,11 @@ func TestEachAccidentSetsTheBrake(t *testing.T) {
 				l.pass(time.Minute)
 			}
 		}},
+		{"waves with long pauses", byOther, func(l *lab) {
+			l.removeAs(l.other, l.keys("")[:70]...)
+			l.pass(time.Hour)
+			l.removeAs(l.other, l.keys("")...)
+		}},
 		{"deleted versions", byOther, (*lab).deleteAllVersions},
 		{"a deleted bucket", byOther, func(l *lab) {
 			l.deleteAllVersions()
@@ -109,6 +114,14 @@ func TestAnAccidentNeverHasLostMoreThanThereWas(t *testing.T) {
 	if set == nil || set.Accident.Lost != all || set.Accident.Of != all {
 		t.Fatalf("%+v", set)
 	}
+}
+
+func TestAnUploadOfHalfTheBucketDoesNotHideItsDeletion(t *testing.T) {
+	l := newLabWithPhotos(t)
+	old := l.keys("")
+	l.add("today/", 1, 600*mib)
+	l.pass(time.Hour)
+	l.wantBrake(byOther, func() { l.removeAs(l.other, old...) })
 }
 
 func TestAnAccidentThatGoesOnTheNextDayBeganOnTheFirst(t *testing.T) {
