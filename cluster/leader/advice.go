@@ -382,7 +382,7 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name
 	if isOfType(p, nodeDown) && !hasMaster && slices.Contains(a.observed.Waived, id) {
 		// It may have been a master, and must not return with its state from before; see limit 2 in LIMITS.md.
 		p.First += cluster.Then + "weedd recover has given that host up, so move raft out of its data directory, " +
-			"if that has one; but if weedd starts there at boot, leave that, and look at the status again"
+			"which is usually /var/lib/weedd; skip that if weedd has started there at boot, and look at the status again"
 	}
 	return withCommand(p, address, startCommand)
 }
