@@ -133,8 +133,10 @@ func TestADeletedBucketIsRewoundButNotByWhoeverTakesItsName(t *testing.T) {
 				t.Errorf("%s %s: %d %s %v", method, target, status, body, err)
 			}
 		}
+		beforeTheStranger := lastRewind(t, h.run(0, h.rewindLine()))
 		time.Sleep(time.Second)
 		ask("PUT", "/photos", http.StatusOK)
+		h.run(1, beforeTheStranger, "check who would get", "belongs to key stranger")
 		ask("GET", "/photos?weedd-rewind&at="+h.goodTime, http.StatusConflict)
 		h.update("photos", metadata.UpdateBucket{Versioning: new(metadata.VersioningEnabled)})
 		ask("POST", "/photos?weedd-rewind&at="+h.goodTime, http.StatusOK)
@@ -146,6 +148,20 @@ func TestADeletedBucketIsRewoundButNotByWhoeverTakesItsName(t *testing.T) {
 		h.run(0, printedBucketAdd.FindStringSubmatch(said)[1])
 		h.run(0, lastRewind(t, said), "changed 3 keys")
 		h.wantObjects(h.good)
+	})
+}
+
+func TestADeletedBucketGoesToAnotherOwnerOnceAPreviewHasNamedIt(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newAccidentHost(t, metadata.Unversioned)
+		h.deleteAllVersions()
+		h.s3("DELETE", "/photos", "")
+		first := lastRewind(t, h.run(0, h.rewindLine()))
+		h.c.AddS3Key("heir")
+		time.Sleep(time.Second)
+		h.run(0, "s3 bucket add photos --owner heir"+h.master)
+		second := lastRewind(t, h.run(1, first, "belongs to key heir"))
+		h.run(0, second, "changed 3 keys")
 	})
 }
 

@@ -116,7 +116,7 @@ func (o *rewindOptions) checkRecipient(preview *rewindResult) error {
 	case !o.apply:
 	case preview.create != "":
 		return errors.New("nothing was changed, because the bucket must be created first")
-	case preview.fromEarlierBucket && o.since == "":
+	case preview.fromEarlierBucket && (o.since == "" || preview.Trash.IsUnseen):
 		return errors.New("nothing was changed; check who would get these objects, and then run the command above")
 	}
 	return nil
@@ -168,7 +168,9 @@ func (o *rewindOptions) rewind(cmd *cobra.Command, c *admin.Cluster, ask objects
 		}
 		preview.create = o.cluster.CommandLine(cmd, words...)
 	}
-	ask.UnchangedSince = cmp.Or(ask.UnchangedSince, preview.first.Now)
+	if ask.UnchangedSince.IsZero() || preview.fromEarlierBucket && trash.IsUnseen { // this is the preview that counts
+		ask.UnchangedSince = preview.first.Now
+	}
 	preview.Apply = o.commandLine(cmd, ask)
 	if preview.room, err = s3import.MeasureRoom(cmd.Context(), c, preview.Bytes); err != nil {
 		return nil, err
@@ -330,7 +332,7 @@ func (r *rewindResult) text() string {
 		}
 	}
 	r.writeNotesOnTrash(&b)
-	what := fmt.Sprintf("%s as of %s", command.EscapeLine(r.URL), r.At.Format(time.RFC3339))
+	what := fmt.Sprintf("%s as of %s", command.EscapeLine(r.URL), r.At.Format(time.RFC3339Nano))
 	switch keys, bytes := volume.Count(r.writes, "key"), command.FormatBytes(r.Bytes); {
 	case r.Applied:
 		fmt.Fprintf(&b, "%s: changed %s, and copied %s; this goes back to just before this run", what, keys, bytes)

@@ -19,6 +19,8 @@ type RewindTrash struct {
 	NoBucket bool   `json:"no_bucket,omitempty"` // the bucket was deleted; only a preview works until it is created again
 	Owner    string `json:"owner,omitempty"`     // of the bucket, or of the deleted one
 	PublicBy string `json:"public_by,omitempty"` // policy or acl
+	// IsUnseen says that the bucket was created after the preview, and is public, or has another owner than the deleted one.
+	IsUnseen bool `json:"unseen,omitempty"`
 }
 
 // listWithTrash returns the histories of a page of keys, by their versions and the trash, and whether more follow.
@@ -39,6 +41,8 @@ func (w *rewinder) listWithTrash() (keys []metadata.History, more bool, err erro
 	case b != nil:
 		w.bucket = b
 		w.trash.Off, w.trash.Owner, w.trash.PublicBy = b.NoTrash, b.Owner, b.PublicBy()
+		isAfterPreview := !w.UnchangedSince.IsZero() && b.Created.After(w.UnchangedSince)
+		w.trash.IsUnseen = isAfterPreview && (b.Owner != of.FormerOwner || b.PublicBy() != "")
 	case of.Usage.Rows == 0:
 		return nil, false, s3error.New(s3error.NoSuchBucket, "Bucket %.64q does not exist, and the trash has nothing of it.", w.Bucket)
 	case w.Apply:
