@@ -74,6 +74,9 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *metadata.Buc
 	if err := r.changeSettings(ctx, target.ref, present, chosen); err != nil {
 		return target, fmt.Errorf("bucket %s: %w", saved.Name, err)
 	}
+	if err := r.warnIfPublic(ctx, saved); err != nil {
+		return target, fmt.Errorf("bucket %s: %w", saved.Name, err)
+	}
 	if lacking := lacksToKeep(&chosen, saved); lacking != "" {
 		target.isSkipped = true
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("nothing was restored into bucket %s, because it lacks the backup's %s; "+
@@ -83,6 +86,24 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *metadata.Buc
 		target.isSkipped = true
 	}
 	return target, r.restoreCopies(ctx, saved.Name)
+}
+
+// warnIfPublic names a bucket that is public once it has its settings, since it may have been closed after the backup.
+// Only the store can tell whether a policy is public.
+func (r *settingsRestore) warnIfPublic(ctx context.Context, saved *metadata.Bucket) error {
+	if r.opt.DryRun || saved.Policy == "" && !saved.ACL.IsPublic() {
+		return nil
+	}
+	get := metadata.Query{Bucket: metadata.BucketRef{Name: saved.Name}, GetBucket: new(policy.GetBucketACL)}
+	answer, err := r.store.Ask(ctx, get)
+	if err != nil {
+		return err
+	}
+	if by := answer.Bucket.PublicBy(); by != "" {
+		r.report.Warnings = append(r.report.Warnings,
+			fmt.Sprintf("bucket %s is public by its %s; if you had closed it since the backup, close it again", saved.Name, by))
+	}
+	return nil
 }
 
 // replacesSettings reports whether a bucket gets all settings of the backup's.
@@ -114,10 +135,6 @@ func (r *settingsRestore) ensureBucket(ctx context.Context, saved *metadata.Buck
 		return answer.Bucket, err
 	}
 	r.report.Buckets++
-	if by := saved.PublicBy(); by != "" { // it may have been closed since
-		r.report.Warnings = append(r.report.Warnings,
-			fmt.Sprintf("bucket %s was public by its %s when the backup was made, and comes back so", saved.Name, by))
-	}
 	if r.opt.DryRun {
 		return &metadata.Bucket{Name: saved.Name, Created: saved.Created, ACL: saved.ACL, Import: saved.Import}, nil
 	}

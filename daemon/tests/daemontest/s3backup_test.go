@@ -204,6 +204,19 @@ func (h *s3BackupHost) runUntil(line string, bytes int64, event func(interrupt f
 	return out.Exit, out.Text()
 }
 
+func TestARestoreWarnsOfABucketThatItsPolicyOpens(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newS3BackupHost(t, 1)
+		h.update("photos", metadata.UpdateBucket{Policy: new(`{"Version":"2012-10-17","Statement":[` +
+			`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"}]}`)})
+		h.s3("PUT", "/photos/cat.jpg", "a cat")
+		h.backUp()
+		h.rebuild(s3BackupSettings)
+		h.c.AwaitMetadata()
+		h.restore(0, "", "bucket photos is public by its policy")
+	})
+}
+
 // Clients replace and delete objects during a backup, garbage is due, and the volumes are compacted. Then
 // all hosts are lost. The new cluster has declared keys and buckets, and its restore is interrupted.
 func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
@@ -245,7 +258,7 @@ func TestS3ReturnsWholeIntoANewCluster(t *testing.T) {
 		if exit, said := h.runUntil(line, 1<<20, func(interrupt func()) { interrupt() }); exit == 0 {
 			t.Fatalf("the restore was not interrupted: %s", said)
 		}
-		h.restore(0, "", "1 open multipart upload", "bucket public was public by its acl")
+		h.restore(0, "", "1 open multipart upload", "bucket public is public by its acl")
 		h.wantState(want)
 		h.restore(0, "--json", `"unchanged": 5`, `"objects": 0`)
 		if got, err := h.node().Read(fid); err != nil || !bytes.Equal(got, h.files[fid]) {
