@@ -38,7 +38,7 @@ type S3Accident struct {
 	OfObjects   int64     `json:"of_objects"`
 	OfBytes     int64     `json:"of_bytes"`
 	KeptUntil   time.Time `json:"kept_until"`
-	Incomplete  bool      `json:"incomplete,omitempty"` // the trash no longer has all that was removed since Began
+	Incomplete  bool      `json:"incomplete,omitempty"` // the trash may lack something that was removed since Began
 }
 
 // TrashSpace says how much of the trash should give way. It counts bytes of objects.

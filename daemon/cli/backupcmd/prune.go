@@ -197,7 +197,7 @@ func (r pruneResult) summary() string {
 	text := fmt.Sprintf(format, volume.Count(r.Removed, "backup"), len(r.Backups), command.FormatBytes(r.Freed))
 	for _, run := range r.Backups {
 		if !run.SparedUntil.IsZero() {
-			text += fmt.Sprintf("backup %d stays until %s, because a later one lacks much of what it has of S3; to remove it now, prune with --accept-shrinking\n",
+			text += fmt.Sprintf("backup %d stays until %s, because a bucket has lost most of its data since; to remove it now, prune with --accept-shrinking\n",
 				run.Number, formatTime(run.SparedUntil))
 		}
 	}
