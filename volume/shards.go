@@ -48,7 +48,8 @@ func ShardNumbers(here uint32) (list []int) {
 	return slices.Clip(list)
 }
 
-// OnDisk returns how many bytes the copy takes on its disk. An erasure-coded copy takes the size of its shards.
+// OnDisk returns how many bytes the copy takes on its disk. An erasure-coded copy takes the size of its shards,
+// whose padding counts although it may be a hole.
 // If it is a copy of ours, add the records that were appended after the coded prefix, and the prefix itself
 // while the copy still has it whole.
 func (r *CopyReport) OnDisk() int64 {

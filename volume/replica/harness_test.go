@@ -70,6 +70,7 @@ type hooked struct {
 	hang         atomic.Pointer[chan struct{}]
 	late         atomic.Pointer[chan struct{}] // holds up a sync that has ended
 	doubtful     atomic.Bool
+	limit        atomic.Int64 // replaces the size limit, unless it is 0
 	syncs        atomic.Int64
 	appends      atomic.Int64
 	direct       atomic.Int64         // appends that were fit for direct I/O
@@ -88,6 +89,13 @@ func (l *hooked) Append(records []byte) error {
 }
 
 func (l *hooked) MayLackWrites() bool { return l.doubtful.Load() }
+
+func (l *hooked) ReachedLimit(pending int64) bool {
+	if limit := l.limit.Load(); limit > 0 {
+		return l.End()+pending >= limit
+	}
+	return l.Volume.ReachedLimit(pending)
+}
 
 func (l *hooked) AddEpoch(e volume.EpochStart) error {
 	l.doubtful.Store(false)

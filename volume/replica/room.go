@@ -37,7 +37,7 @@ const (
 // after they write. A createOnly upload that sees it closed before writing gets volume.ErrStale, so that a master tries
 // another volume. A volume server repeats such an upload here.
 func (r *Replica) submitPut(ctx context.Context, n int64, createOnly bool, newOp func() *writeOp) writeResult {
-	if closed := r.awaitClosing(ctx); createOnly && (closed || r.hasJustClosedToBlobs()) {
+	if closed := r.awaitClosing(ctx); createOnly && (closed || r.isClosedToBlobs()) {
 		return writeResult{err: r.errJustFull()}
 	}
 	stopsAtLimit := createOnly && !r.opts.Log.ReachedLimit(0) // others may fill the volume while this upload is queued
@@ -70,15 +70,12 @@ func (r *Replica) submitPut(ctx context.Context, n int64, createOnly bool, newOp
 	return res
 }
 
-// hasJustClosedToBlobs reports whether a volume of S3 has reached its limit so lately that a gateway may not know. Its
-// disks keep the room to compact it, so each blob that came late would cost that much on all of them.
-func (r *Replica) hasJustClosedToBlobs() bool {
-	if e := r.Entry(); e.State == volume.StateOpen || !volume.IsReserved(e.Spec.Collection) {
-		return false
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return time.Now().Before(r.closingUntil)
+// isClosedToBlobs reports whether a volume of S3 is closed and has reached its limit, in whichever order. A gateway may
+// not know yet. The disks keep the room to compact it, so each blob that came late would cost that much on all of them.
+func (r *Replica) isClosedToBlobs() bool {
+	e := r.Entry()
+	isClosed := e.State == volume.StateFull || e.State == volume.StateNoRoom
+	return isClosed && volume.IsReserved(e.Spec.Collection) && r.opts.Log.ReachedLimit(0)
 }
 
 func (r *Replica) errJustFull() error {

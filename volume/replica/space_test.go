@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/base/vfs/faultfs"
+	"weedd/volume/needle"
 )
 
 // fill leaves a disk no room for epochs: writes to the files that keep them
@@ -97,6 +98,31 @@ func TestAFollowerWithoutRoomAttachesWhenThereIsRoom(t *testing.T) {
 		c.identical("a", "b")
 		if rep := c.at("b").Report(); rep.State != volume.CopyHealthy {
 			t.Errorf("state %s: %s", rep.State, rep.Reason)
+		}
+	})
+}
+
+// The leader closes volumes below their limit too, when the disks are nearly full.
+func TestLateBlobsFillAClosedVolumeOnlyToItsLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const limit, blob = 4000, 1000
+		c := start(t, volume.Spec{Collection: "weedd-s3-0123456789abcdef"}, "a")
+		c.at("a").log.limit.Store(limit)
+		e := c.now()
+		e.State = volume.StateFull
+		if _, err := c.decide(e); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		for key := range volume.Key(limit/blob + 2) {
+			var want error
+			if key >= limit/blob {
+				want = volume.ErrStale
+			}
+			if _, err := c.at("a").Put(t.Context(), &needle.Needle{Key: key + 1, Cookie: 7, Data: make([]byte, blob)}, true, 0); !errors.Is(err, want) {
+				t.Errorf("blob %d: %v, want %v", key+1, err, want)
+			}
 		}
 	})
 }

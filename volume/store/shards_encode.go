@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -282,13 +283,17 @@ func (cd *Coder) makeShards(ctx context.Context, set *reader.Shards, shards uint
 			}
 		}
 	}
-	sums, err := e.Encode(func(_ int64, pieces [][]byte) error {
+	sums, err := e.Encode(func(at int64, pieces [][]byte) error {
 		for i := range files {
 			if files[i].File == nil {
 				continue
 			}
-			cd.dir.CountWrite(int64(len(pieces[i])))
-			if err := files[i].Append(pieces[i]); err != nil {
+			data, padding := splitPadding(pieces[i], at, e.Length())
+			cd.dir.CountWrite(int64(len(data)))
+			if err := files[i].Append(data); err != nil {
+				return err
+			}
+			if err := files[i].AppendHole(padding); err != nil {
 				return err
 			}
 		}
@@ -321,6 +326,18 @@ func (cd *Coder) makeShards(ctx context.Context, set *reader.Shards, shards uint
 		}
 	}
 	return m, nil
+}
+
+// splitPadding takes the piece at position at of a shard of that length. If it is the last, it cuts off the pages of
+// zeros at its end, and returns their bytes as padding. They are left as a hole, or each volume would waste up to a row.
+func splitPadding(piece []byte, at, length int64) (data []byte, padding int64) {
+	if at+int64(len(piece)) < length {
+		return piece, 0
+	}
+	const page = vfs.DirectAlign
+	pages := (len(bytes.TrimRight(piece, "\x00")) + page - 1) / page
+	data = piece[:min(pages*page, len(piece))]
+	return data, int64(len(piece) - len(data))
 }
 
 // syncAndVerifyShard syncs the file of a new shard, reads it back from the disk, and compares it

@@ -72,6 +72,49 @@ func newHolders(t *testing.T, n int) (h *holders, disks []*faultfs.FS) {
 	return h, disks
 }
 
+// shardSeeder lets a new copy fetch its shards from holders.
+type shardSeeder struct {
+	*seeder
+	from *holders
+}
+
+func (s shardSeeder) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
+	return s.from.ReadShard(ctx, p, shard, at, check)
+}
+
+// The volume ends just after its first row, so the second is nearly all padding.
+func TestThePaddingOfShardsTakesNoSpace(t *testing.T) {
+	t.Parallel()
+	const block = 32 << 10
+	h, disks := newHolders(t, 1)
+	first, data := h.copies[0], bytes.Repeat([]byte{1}, 4*block)
+	must(t, first.AddEpoch(EpochStart{Epoch: 1, Start: first.End()}))
+	must(t, write(first, record(t, first, 1, data)))
+	expectOneRow := func(what string, grown int64) {
+		t.Helper()
+		if grown < 6*block || grown > 7*block {
+			t.Errorf("%s shards take %d bytes, and a row has %d", what, grown, 6*block)
+		}
+	}
+	c, before := volume.Coding{End: first.Committed(), Data: 4, Parity: 2}, disks[0].Used()
+	must(t, first.Coder().EncodeShards(t.Context(), c, c.All(), nil))
+	expectOneRow("encoded", disks[0].Used()-before)
+
+	seed, err := first.Coder().Seed()
+	must(t, err)
+	fs := newDisk(t, 1)
+	o := testOptions(fs, "/d")
+	o.Small = block
+	s, err := Open(o)
+	must(t, err)
+	cleanup(t, func() { s.Close() })
+	before = fs.Used()
+	fetched, err := s.CreateFromShards(t.Context(), 7, volume.Spec{}, 78, seed, c.All(), shardSeeder{&seeder{v: first}, h}, false)
+	must(t, err)
+	expectOneRow("fetched", fs.Used()-before)
+	must(t, errors.Join(has(fetched, 1, data), fullCheck(fs, fetched)))
+}
+
 // Three copies keep two shards of six each. Any one copy may be away, and a bad one has no
 // effect on reads.
 func TestCopiesShareTheirShards(t *testing.T) {

@@ -229,14 +229,19 @@ func (g *seededCopy) writeBlocks(ctx context.Context, files map[int]vfs.File, ot
 
 // writeBlock passes the page cache by if it can. Otherwise gigabytes would wait there, and then hold up all else on the disk.
 func (g *seededCopy) writeBlock(f vfs.File, block []byte, at int64) (err error) {
-	g.d.CountWrite(int64(len(block)))
+	length := g.mark.Layout(g.s.opts.Small).Length()
+	data, padding := splitPadding(block, at, length)
+	g.d.CountWrite(int64(len(data)))
 	defer g.d.AwaitLongWrite()()
-	if vfs.FitsDirect(block, at) {
-		_, err = f.WriteDirect(block, at)
+	if vfs.FitsDirect(data, at) {
+		_, err = f.WriteDirect(data, at)
 	} else {
-		_, err = f.WriteAt(block, at)
+		_, err = f.WriteAt(data, at)
 	}
-	return err
+	if err != nil || padding == 0 {
+		return err
+	}
+	return f.Truncate(length)
 }
 
 // copyRows fetches from another copy the rows of .idx whose records are in shards, and writes them to

@@ -32,6 +32,18 @@ func (o *Output) Append(p []byte) error {
 	return o.SyncAfter(syncEach)
 }
 
+// AppendHole adds n zeros that take no space, if the file system has holes.
+func (o *Output) AppendHole(n int64) error {
+	if n == 0 {
+		return nil
+	}
+	if err := o.flush(); err != nil {
+		return err
+	}
+	o.Size += n
+	return o.File.Truncate(o.Size)
+}
+
 // SyncAfter is Sync once the file has grown by n bytes since the last fsync, and does nothing before.
 func (o *Output) SyncAfter(n int64) error {
 	if o.Size-o.synced < n {
