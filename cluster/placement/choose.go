@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -508,8 +509,13 @@ func (c *candidates) errNoLayout(req GrowRequest) error {
 			whyFull = append(whyFull, fmt.Sprintf("node %s: %s", s.ID, s.whyFull(req.Spec.Disk)))
 		}
 	}
-	return fmt.Errorf("%w: a new volume with placement %s does not fit; %s", kind, placement, strings.Join(whyFull, "; "))
+	return fmt.Errorf("%w: a new volume with placement %s %w; %s", kind, placement, errDoesNotFit, strings.Join(whyFull, "; "))
 }
+
+var errDoesNotFit = errors.New("does not fit")
+
+// LacksRoom reports whether room would end an error of ChooseNodes, even if the return of a node would do so too.
+func LacksRoom(err error) bool { return volume.IsAny(err, volume.ErrNoSpace, errDoesNotFit) }
 
 // nodeTally counts the nodes by what they can do for one request.
 type nodeTally struct {

@@ -249,7 +249,7 @@ func (vol *Volume) hasOperatorsMark() bool { return vol.Entry.Form != "" }
 func (p *planner) mayConvert(vol *Volume, code CodeSettings) bool {
 	switch e := vol.Entry; {
 	case e.Coding != nil:
-		return vol.whyLeaveShards(code) != ""
+		return p.whyLeaveShards(vol, code) != ""
 	case e.Form != "": // an operator has chosen
 		return e.Form == volume.FormShards
 	case !code.appliesTo(e.Spec.Collection):
@@ -387,7 +387,7 @@ func (p *planner) planConversion(vol *Volume, code CodeSettings) (s Step, blocke
 
 // planDecoding returns the step that begins to take a volume out of its shards, or why it stays in them.
 func (p *planner) planDecoding(vol *Volume, code CodeSettings) (s Step, blocker noConversion) {
-	why := vol.whyLeaveShards(code)
+	why := p.whyLeaveShards(vol, code)
 	if why == "" {
 		return s, noConversion{why: "it is in shards"}
 	}
@@ -402,7 +402,7 @@ func (p *planner) planDecoding(vol *Volume, code CodeSettings) (s Step, blocker 
 // whyLeaveShards says why a volume in shards should be decoded into whole copies again; "" if it should not. There are
 // three reasons: an operator has asked for it; it needs a compaction, and the masters cannot order that straight from
 // the shards; or its tail, which every holder stores in full, takes more than the shards save.
-func (vol *Volume) whyLeaveShards(code CodeSettings) string {
+func (p *planner) whyLeaveShards(vol *Volume, code CodeSettings) string {
 	e, r := vol.Entry, vol.reportFrom(vol.Entry.Primary)
 	if e.Form == volume.FormPlain {
 		return "an operator requested whole copies"
@@ -412,7 +412,7 @@ func (vol *Volume) whyLeaveShards(code CodeSettings) string {
 		return ""
 	}
 	isDue := code.Garbage.IsDue(vol)
-	if code.CanRewrite && (r.Compacting || isDue || vol.needsRewriteForSpace(code.Garbage.Threshold)) {
+	if code.CanRewrite && (r.Compacting || isDue || p.needsRewriteForSpace(vol, code.Garbage.Threshold)) {
 		return "" // it is compacted straight from its shards, which writes less
 	}
 	if isDue {

@@ -48,7 +48,7 @@ func PlanRewrites(v View, settings Settings, code CodeSettings, requestedShare f
 		r := Rewrite{
 			Volume:     *vol,
 			Damaged:    vol.hasUnrepairableShards(),
-			NeedsSpace: vol.needsRewriteForSpace(code.Garbage.Threshold),
+			NeedsSpace: p.needsRewriteForSpace(vol, code.Garbage.Threshold),
 			HasGarbage: p.isRewriteDue(vol, code, hasQueue),
 		}
 		isNecessary := r.Damaged || r.NeedsSpace
@@ -121,23 +121,35 @@ func (vol *Volume) hasUnrepairableShards() bool {
 // needsRewriteForSpace reports whether a volume in shards should be compacted straight from its shards,
 // because there may be no space to decode it first. That is so if a copy has failed to decode it and it has
 // garbage, or if one of its disks is full and it has much garbage.
-func (vol *Volume) needsRewriteForSpace(threshold float64) bool {
+func (p *planner) needsRewriteForSpace(vol *Volume, threshold float64) bool {
 	e := vol.Entry
 	cannotDecode := func(r *volume.CopyReport) bool { return r.CodingErr != "" }
 	if e.Coding.Stage == volume.CodingPlain && vol.GarbageShare() > 0 && vol.anyReport(e.InSync, cannotDecode) {
 		return true
 	}
 	isOnFullDisk := func(r *volume.CopyReport) bool { return r.NoRoom }
-	return vol.isWorthARewriteForSpace(threshold) && vol.anyReport(e.InSync, isOnFullDisk)
+	return p.isWorthARewriteForSpace(vol, threshold) && vol.anyReport(e.InSync, isOnFullDisk)
 }
 
 // minShardGarbage is the share of garbage below which no volume in shards is compacted by itself.
 const minShardGarbage = 1.0 / 3
 
 // isWorthARewriteForSpace reports whether a volume in shards has so much garbage that whole copies of
-// the rest take less than its shards.
-func (vol *Volume) isWorthARewriteForSpace(threshold float64) bool {
-	return threshold > 0 && vol.GarbageShare() >= max(minShardGarbage, threshold) && !vol.growsByRewrite()
+// the rest take less than its shards. Those of holders that are down take no room.
+func (c *candidates) isWorthARewriteForSpace(vol *Volume, threshold float64) bool {
+	if threshold == 0 || vol.GarbageShare() < max(minShardGarbage, threshold) {
+		return false
+	}
+	coding := vol.Entry.Coding
+	var up, down uint32
+	for _, h := range slices.Concat(vol.Entry.InSync, vol.Entry.Joining) {
+		if c.isAlive(h) {
+			up |= coding.Shards(h.Copy)
+		} else {
+			down |= coding.Shards(h.Copy)
+		}
+	}
+	return !vol.copiesOutgrow(coding.All() &^ (down &^ up))
 }
 
 // planRewrite plans the compaction of a volume in shards into ordinary copies. It fills in r with the shards that are
@@ -181,14 +193,14 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 	e, c := d.vol.Entry, d.vol.Entry.Coding
 	missing = c.All()         // the loop takes out those that a holder has
 	declaredLost := uint32(0) // the shards of nodes that an operator has given up for good
-	overdueMayReturn := false // a holder has been down for long, but was not given up
+	absentMayReturn := false  // a holder is down, and neither awaited nor given up
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		switch s, r := d.byID[h.Node], d.vol.exactReport(h); {
 		case s != nil && s.isDeclaredLost():
 			declaredLost |= c.Shards(h.Copy)
 		case s != nil && s.Replaced: // its host runs as another node, which has reported what the disks have
-		case d.isOverdue(h) && !rw.Damaged:
-			overdueMayReturn = true
+		case !rw.Damaged && (d.isOverdue(h) || rw.NeedsSpace && !d.isAlive(h)):
+			absentMayReturn = true
 		case !d.isAlive(h):
 			rw.Awaited = Location{Node: h.Node}
 			return 0, fmt.Sprintf("node %s may have good shards, and is down", h.Node)
@@ -212,7 +224,7 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 	case dirMayHaveThem && rw.Damaged:
 		rw.Awaited = dir
 		return 0, fmt.Sprintf("%s of node %s may have good shards, and cannot be used", dir.Dir, dir.Node)
-	case dirMayHaveThem || overdueMayReturn: // no damage is known, so it begins, but abandons none
+	case dirMayHaveThem || absentMayReturn: // no damage is known, so it begins, but abandons none
 		return 0, ""
 	}
 	return missing, ""

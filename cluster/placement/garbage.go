@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"math/bits"
 )
 
 // A compaction writes all the live files of a volume again. So it waits while the disks have room to spare: much of
@@ -128,11 +129,12 @@ func (r GarbageRule) IsDue(vol *Volume) bool {
 }
 
 // growsByRewrite reports whether the whole copies of the live files of vol take more space than its shards.
-func (vol *Volume) growsByRewrite() bool {
+func (vol *Volume) growsByRewrite() bool { return vol.copiesOutgrow(vol.Entry.Coding.All()) }
+
+// copiesOutgrow is growsByRewrite for the shards in a bit mask.
+func (vol *Volume) copiesOutgrow(shards uint32) bool {
 	e := vol.Entry
 	liveShare := 1 - vol.GarbageShare()
-	// Both sizes are counted in shards.
-	inCopies := liveShare * float64(e.Spec.Placement.Copies()*e.Coding.Data)
-	inShards := float64(e.Coding.Data + e.Coding.Parity)
-	return inCopies > inShards
+	inCopies := liveShare * float64(e.Spec.Placement.Copies()*e.Coding.Data) // counted in shards
+	return inCopies > float64(bits.OnesCount32(shards))
 }

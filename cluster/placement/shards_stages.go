@@ -214,28 +214,47 @@ func (d *draft) chooseWholeCopies() []volume.CopyID {
 	return ids
 }
 
-// firstFittingCopies chooses the copies that get the whole volume back when it is decoded. It returns the first
+// firstFittingCopies chooses the copies that get the whole volume back when it leaves its shards. It returns the first
 // combination of the given ones that has the needed number, on nodes that the volume's placement allows; nil if there
 // is none. While the replication is being changed any nodes will do, because markMisplacedCopies moves them later.
+// Shards may lie in more racks than copies would. If no holders fit for that reason, any will do that survive as much.
 func (d *draft) firstFittingCopies(among []volume.Holder) []volume.Holder {
-	anyNodesWillDo := isChangingReplication(&d.next)
-	var choose func(chosen []volume.Holder, rest []volume.Holder) []volume.Holder
-	choose = func(chosen, rest []volume.Holder) []volume.Holder {
-		if len(chosen) == d.next.Wholes() {
-			return chosen
-		}
-		for i, h := range rest {
-			with := append(slices.Clip(chosen), h)
-			if !anyNodesWillDo && !d.fitsPlacement(d.next.Spec.Placement, volume.NodesOf(with)) {
-				continue
-			}
-			if all := choose(with, rest[i+1:]); all != nil {
-				return all
-			}
-		}
-		return nil
+	p, count := d.next.Spec.Placement, d.next.Wholes()
+	fits := func(copies []volume.Holder) bool {
+		return isChangingReplication(&d.next) || d.fitsPlacement(p, volume.NodesOf(copies))
 	}
-	return choose(nil, among)
+	if firstCombination(nil, d.nextHolders(), count, fits) == nil {
+		fits = func(copies []volume.Holder) bool { return len(copies) < count || d.areSpreadEnough(p, copies) }
+	}
+	return firstCombination(nil, among, count, fits)
+}
+
+// firstCombination adds holders of rest to chosen until there are count, and each addition fits. It returns nil if it cannot.
+func firstCombination(chosen, rest []volume.Holder, count int, fits func([]volume.Holder) bool) []volume.Holder {
+	if len(chosen) == count {
+		return chosen
+	}
+	for i, h := range rest {
+		with := append(slices.Clip(chosen), h)
+		if !fits(with) {
+			continue
+		}
+		if all := firstCombination(with, rest[i+1:], count, fits); all != nil {
+			return all
+		}
+	}
+	return nil
+}
+
+// areSpreadEnough reports whether copies on nodes that are up lie in as many data centers and racks as p asks for.
+func (c *candidates) areSpreadEnough(p volume.Placement, copies []volume.Holder) bool {
+	otherDCs, otherRacks, _ := p.Digits()
+	dcs, racks := map[string]bool{}, map[zone]bool{}
+	for _, h := range copies {
+		s := c.byID[h.Node]
+		dcs[s.DataCenter], racks[s.zone()] = true, true
+	}
+	return len(dcs) > otherDCs && len(racks) > otherDCs+otherRacks
 }
 
 // wholeCopyRank ranks a copy for chooseWholeCopies; higher is better. A copy that is still whole ranks above

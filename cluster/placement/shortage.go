@@ -29,6 +29,8 @@ type Shortage struct {
 	Garbage []Garbage // of the volumes there that are worth a compaction, the most first
 	// LacksCopies says that nearly all data there is in volumes that lack a copy. Deleting that frees no room.
 	LacksCopies bool
+	// Stranded is the garbage there in volumes that have a holder down or missing. Much of it may free no room.
+	Stranded int64
 }
 
 // Garbage is the garbage of one volume.
@@ -40,7 +42,8 @@ type Garbage struct {
 
 // Obstacle says why a volume cannot be compacted. The zero value means that it can.
 type Obstacle struct {
-	Why string
+	Why       string
+	LacksCopy bool // that is the reason
 	// Lacks is how many bytes are missing on the disk At, if that is the reason.
 	Lacks int64
 	At    Location
@@ -73,7 +76,7 @@ func Shortages(v View, settings Settings, threshold float64) (out []Shortage) {
 			if d.Full || d.FreeB < shortBelow(d, largestCompaction) {
 				garbage := c.garbageOf(copiesHere, d, settings, threshold)
 				out = append(out, Shortage{Node: s.ID, Disk: d, Stored: storedBytes, OfS3: bytesOfS3(copiesHere),
-					Garbage: garbage, LacksCopies: c.mostlyLackCopies(copiesHere)})
+					Garbage: garbage, LacksCopies: c.mostlyLackCopies(copiesHere), Stranded: c.strandedGarbage(copiesHere)})
 			}
 		}
 	}
@@ -84,6 +87,15 @@ func bytesOfS3(copies []storedCopy) (bytes int64) {
 	for _, held := range copies {
 		if volume.IsReserved(held.vol.Entry.Spec.Collection) {
 			bytes += held.report.OnDisk()
+		}
+	}
+	return bytes
+}
+
+func (c *candidates) strandedGarbage(copies []storedCopy) (bytes int64) {
+	for _, held := range copies {
+		if e := held.vol.Entry; len(c.withoutDown(e.InSync)) < e.Copies() {
+			bytes += int64(held.vol.GarbageShare() * float64(held.report.OnDisk()))
 		}
 	}
 	return bytes
@@ -176,7 +188,7 @@ func (c *candidates) garbageOf(
 		thresholdBytes := threshold / shortThresholdDivisor * float64(stored.report.Size)
 		isWorth := d.Full || float64(garbageBytes) >= thresholdBytes
 		if vol.Entry.Coding != nil {
-			isWorth = vol.isWorthARewriteForSpace(threshold)
+			isWorth = c.isWorthARewriteForSpace(vol, threshold)
 		}
 		if isWorth && garbageBytes >= minBytes && !listed[vol.Entry.Volume] {
 			listed[vol.Entry.Volume] = true
@@ -218,7 +230,7 @@ func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
 	e, primary := vol.Entry, vol.reportFrom(vol.Entry.Primary)
 	switch {
 	case primary == nil || e.Unsure || c.lacksCopiesToCompact(vol):
-		return Obstacle{Why: "a copy is down or not in sync"}
+		return Obstacle{Why: "a copy is down or not in sync", LacksCopy: true}
 	case !e.State.Changeable():
 		return Obstacle{Why: "it is read-only"}
 	case primary.Compacting: // it is being compacted already
@@ -229,7 +241,7 @@ func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
 	if e.Coding != nil { // only the copies that are to become whole write new files
 		writingCopies = e.Wholes()
 	}
-	if copiesWithRoom := len(e.InSync) - len(fullDisks); copiesWithRoom < writingCopies {
+	if copiesWithRoom := len(c.withoutDown(e.InSync)) - len(fullDisks); copiesWithRoom < writingCopies {
 		return fullDisks[0]
 	}
 	if primary.Compaction != "" { // none is running, so this says why the last one was abandoned
@@ -238,18 +250,28 @@ func (c *candidates) obstacleToCompaction(vol *Volume) Obstacle {
 	return Obstacle{}
 }
 
-// lacksCopiesToCompact reports whether a copy of vol is missing, joining, down or bad.
+// lacksCopiesToCompact reports whether a copy of vol is missing, joining, down or bad. A volume in shards is rewritten
+// without the holders that are down, since their shards may have no other place until a disk is replaced.
 func (c *candidates) lacksCopiesToCompact(vol *Volume) bool {
 	e := vol.Entry
-	needed := max(e.Copies(), e.Wholes()) // after a loss, the shards may be on fewer nodes than are to become whole
+	inSync, joining, needed := e.InSync, e.Joining, e.Wholes()
+	if isInShards(e) && !c.hasTooFewShards(vol) && !vol.hasUnrepairableShards() {
+		inSync, joining = c.withoutDown(inSync), c.withoutDown(joining)
+	} else {
+		needed = max(needed, e.Copies())
+	}
 	isUnusable := func(h volume.Holder) bool { return !c.isAlive(h) || vol.isBad(h) }
-	return len(e.Joining) > 0 || len(e.InSync) < needed || slices.ContainsFunc(e.InSync, isUnusable)
+	return len(joining) > 0 || len(inSync) < needed || slices.ContainsFunc(inSync, isUnusable)
+}
+
+func (c *candidates) withoutDown(holders []volume.Holder) []volume.Holder {
+	return slices.DeleteFunc(slices.Clone(holders), func(h volume.Holder) bool { return !c.isAlive(h) })
 }
 
 // disksWithoutRoom returns an obstacle for each copy of vol in sync whose disk lacks the room to compact it into files
 // of size bytes. A disk whose size is not known is no obstacle.
 func (c *candidates) disksWithoutRoom(vol *Volume, size int64) (out []Obstacle) {
-	for _, h := range vol.Entry.InSync {
+	for _, h := range c.withoutDown(vol.Entry.InSync) {
 		d, ok := c.diskOfCopy(vol, h)
 		if needs := volume.SpaceToCompact(size, d.AllB); ok && d.AllB > 0 && d.FreeB < needs {
 			why := fmt.Sprintf("that needs %s in %s of node %s, and %s are free",

@@ -370,3 +370,54 @@ func TestEveryPlanCopesWithTheShardsThatARecoveryLeaves(t *testing.T) {
 		}
 	}
 }
+
+func TestShardsInMoreRacksThanTheirCopiesNeedCanBeRewritten(t *testing.T) {
+	t.Parallel()
+	code := placement.CodeSettings{Garbage: placement.GarbageRule{Threshold: 0.3}}
+	for _, c := range []struct {
+		replication, racks string
+		want               int // racks of the whole copies; 0 if they wait
+	}{
+		{"001", "abcdef", 2},
+		{"001", "abcdee", 1},
+		{"011", "abcdef", 3},
+		{"010", "aaaaaa", 0},
+	} {
+		v := host(500, 500, 500, 500, 500, 500)
+		for i := range v.Nodes {
+			v.Nodes[i].Rack = c.racks[i : i+1]
+		}
+		inShards(store(&v, place(t, c.replication), "abcdef", 0.9))
+		racks := map[byte]bool{}
+		for _, h := range placement.PlanRewrites(v, placement.Settings{}, code, 0.3)[0].Order.Copies {
+			racks[c.racks[h.Node[0]-'a']] = true
+		}
+		if len(racks) != c.want {
+			t.Errorf("%+v: the copies are in %d racks", c, len(racks))
+		}
+	}
+}
+
+func TestShardsAreRewrittenWithoutAHolderOnceThatFreesRoom(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		down    int
+		garbage float64
+		want    bool
+	}{
+		{1, 0.5, true},
+		{1, 0.35, false}, // its copies would take more than the five shards that are left
+		{3, 0.9, false},
+	} {
+		v := host(5, 500, 500, 500, 500, 500)
+		v.Nodes[0].Disks[0].Full = true
+		for i := range c.down {
+			v.Nodes[5-i].Alive, v.Nodes[5-i].Ready = false, false
+		}
+		inShards(store(&v, place(t, "001"), "abcdef", c.garbage))
+		garbage := placement.Shortages(v, placement.Settings{}, 0.3)[0].Garbage
+		if isFreed := len(garbage) == 1 && garbage[0].Why == ""; isFreed != c.want {
+			t.Errorf("%+v: %+v", c, garbage)
+		}
+	}
+}

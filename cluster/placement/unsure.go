@@ -307,6 +307,8 @@ type UnsureStatus struct {
 
 	Incomplete   volume.ID     // a volume whose newest copy was not in sync
 	IncompleteOn volume.NodeID // the node of that copy
+
+	Promotable map[volume.ID]volume.NodeID // all such volumes, whichever remedy is set
 }
 
 // UnsureVolumes counts the volumes that are unsure since the masters were recovered, and says what the first waiting
@@ -317,6 +319,7 @@ func UnsureVolumes(v View, settings Settings) (status UnsureStatus) {
 	p := newPlanner(v, settings)
 	var allBlockers []volume.NodeID
 	var forget []volume.ID
+	promotable := map[volume.ID]volume.NodeID{}
 	var firstWaiting volume.ID
 	var firstWaitsForNodes, firstHasNoCopy bool
 	for vol := range v.eachVolume {
@@ -337,9 +340,15 @@ func UnsureVolumes(v View, settings Settings) (status UnsureStatus) {
 			firstHasNoCopy = forgettable || len(copies) == 0
 		}
 		allBlockers = append(allBlockers, blockers...)
+		if holder := p.nodeToPromote(vol); holder != "" {
+			promotable[vol.Entry.Volume] = holder
+		}
 		if forgettable {
 			forget = append(forget, vol.Entry.Volume)
 		}
+	}
+	if len(promotable) > 0 {
+		status.Promotable = promotable
 	}
 	switch {
 	case len(p.awaited) > 0 && len(p.unreported) == 0:

@@ -172,6 +172,27 @@ func TestAfterARecoveryTheCopyWithTheLatestRecordsIsAdvised(t *testing.T) {
 	}
 }
 
+func TestAfterARecoveryAHolderThatIsUpPreventsAPromotionOnlyWithItsCopy(t *testing.T) {
+	t.Parallel()
+	nodes := []placement.Node{node("a/r/1", 9), node("a/r/3", 9)}
+	nodes[0].Reported, nodes[1].Reported = true, true
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1"), Joining: hs("3.3"), Unsure: true}
+	behind := rep("3", 3, "healthy")
+	v := placement.View{Nodes: nodes, Volumes: []placement.Volume{vol(entry, behind)}}
+	behind.Report.Epoch = v.Volumes[0].Entry.Epoch
+	if change, _, err := placement.Promote(v, 1, "3"); err != nil || change.Next.Primary != "3" {
+		t.Errorf("its disk is dead: %+v, %v", change, err)
+	}
+	v.Volumes[0] = vol(entry, rep("1", 1, "healthy"), behind)
+	if _, _, err := placement.Promote(v, 1, "3"); err == nil {
+		t.Error("it has its copy, and was overruled")
+	}
+	nodes[0].Reported, v.Volumes[0] = false, vol(entry, behind)
+	if _, _, err := placement.Promote(v, 1, "3"); err == nil {
+		t.Error("it has not reported, and was overruled")
+	}
+}
+
 // Rule R7 holds after a recovery too.
 func TestOnlyAnOperatorContinuesWithACopyThatWasCatchingUp(t *testing.T) {
 	t.Parallel()

@@ -63,7 +63,7 @@ func (p *planner) freesGarbage(vol *Volume, code CodeSettings) bool {
 	}
 	isWorth := threshold > 0 && vol.GarbageShare() >= code.Garbage.shareWhenTight()
 	if vol.Entry.Coding != nil {
-		isWorth = vol.isWorthARewriteForSpace(threshold)
+		isWorth = p.isWorthARewriteForSpace(vol, threshold)
 	}
 	return isWorth && p.obstacleToCompaction(vol).Why == ""
 }
