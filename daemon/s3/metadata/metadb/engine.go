@@ -47,6 +47,11 @@ const UsualCaches = 112 << 20
 // cacheParts divides that memory. The cache of rows gets one part and Pebble the rest, in which a memtable has one.
 const cacheParts = 7
 
+// flushesPerCompaction is how many flushes wait in Pebble's first level. Each spans nearly all tables of rows, so their
+// compaction rewrites the whole next level, however small they are. One of them is usually that of the checkpoint which
+// follows a compaction. So with Pebble's default of two, each further flush would cause such a rewrite.
+const flushesPerCompaction = 4
+
 // engineOptions returns Pebble's options.
 func engineOptions(fs *guardedFS, caches int, log *slog.Logger) *pebble.Options {
 	stop := func(err error) {
@@ -66,6 +71,7 @@ func engineOptions(fs *guardedFS, caches int, log *slog.Logger) *pebble.Options 
 		L0StopWritesThreshold:       100,     // a stall would look like a disk that hangs
 		MaxManifestFileSize:         1 << 20, // each checkpoint copies it
 		MaxOpenFiles:                500,
+		L0CompactionThreshold:       2 * flushesPerCompaction, // Pebble compacts at half this depth
 		EventListener: &pebble.EventListener{
 			BackgroundError: stop,
 			DataCorruption: func(info pebble.DataCorruptionInfo) {

@@ -43,13 +43,16 @@ func (e *engine) findGarbage() (garbage span, found bool) {
 				return err
 			}
 		}
-		levels, err := e.db.SSTables()
+		levels, err := e.db.SSTables(pebble.WithProperties())
 		if err != nil {
 			return err
 		}
 		tables := slices.Concat(levels...)
-		for _, t := range slices.Concat(levels[:len(levels)-1]...) { // Pebble drops the tombstones of the last level by itself
+		for i, t := range slices.Concat(levels[:len(levels)-1]...) { // Pebble drops the tombstones of the last level by itself
 			freed := t.TableStats.PointDeletionsBytesEstimate + t.TableStats.RangeDeletionsBytesEstimate
+			if i < len(levels[0]) && t.Properties.NumRangeDeletions > 0 { // Pebble's estimate leaves out the other flushes that wait
+				freed += sizeWithin(levels[0], spanOf(t)) - t.Size
+			}
 			if freed < minReclaim {
 				continue
 			}

@@ -75,3 +75,18 @@ func TestCompactionsRestOnlyOnATightDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestSeveralFlushesShareACompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const flushes = 12
+		db := openDB(t, vfs.NewMem(), "/metadata")
+		rows := db.engine.Load().db
+		for i := range uint64(flushes) {
+			must(t, errors.Join(applyUpTo(db, i+1), rows.Flush()))
+			synctest.Wait()
+		}
+		if got := rows.Metrics().Compact.Count; got != flushes/flushesPerCompaction {
+			t.Errorf("%d flushes have caused %d compactions", flushes, got)
+		}
+	})
+}
