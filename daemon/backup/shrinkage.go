@@ -17,9 +17,9 @@ const (
 	shrinkSpan = 24 * time.Hour
 )
 
-// Shrinkage says that a bucket has at most a third of the bytes that it had in an earlier run. An ordinary prune of a
-// backup program leaves more. If Is has a LossBegan, the bytes may have been overwritten instead. Its JSON is part of
-// the format.
+// Shrinkage says that a bucket has at most a third of the bytes, or of the objects, that it had in an earlier run. An
+// ordinary prune of a backup program leaves more. If Is has a LossBegan, the bytes may have been overwritten instead.
+// Its JSON is part of the format.
 type Shrinkage struct {
 	Bucket  string        `json:"bucket,omitempty"` // "" for the whole store, if one of the runs lacks Sizes
 	Backup  uint64        `json:"backup"`           // the number of the earlier run
@@ -36,32 +36,53 @@ func (n *Metadata) NoteShrinkage(earlier []Run, now time.Time) {
 	for _, s := range n.ShrunkBefore {
 		told[s.Bucket] = s.Noticed
 	}
+	n.noteLessOf(bytesOf, earlier, told, now)
+	n.noteLessOf(objectsOf, earlier, told, now)
+	n.noteOverwrites(earlier, told, now)
+	maps.DeleteFunc(n.Sizes, func(_ string, s s3backup.Size) bool { return s.Objects < leastObjects || s.NoTrash })
+}
+
+// measure is one way to tell how much a bucket has.
+type measure func(s3backup.Size) int64
+
+func bytesOf(s s3backup.Size) int64   { return s.Bytes }
+func objectsOf(s s3backup.Size) int64 { return s.Objects }
+
+// noteLessOf adds the buckets that have shrunk by one measure. told says when a run has last noticed a loss in each bucket.
+func (n *Metadata) noteLessOf(amount measure, earlier []Run, told map[string]time.Time, now time.Time) {
 	largest := map[string]Shrinkage{}
 	for _, r := range n.recentRuns(earlier, now) {
 		sizes := n.sizesLike(r.Metadata)
 		for bucket, was := range r.Metadata.sizesLike(n) {
 			// The later run is the better one to keep, unless the deletion had begun by then.
-			later := largest[bucket].Was
-			if !r.Began.Before(told[bucket]) && was.Bytes > later.Bytes+later.Bytes/10 {
+			later := amount(largest[bucket].Was)
+			if !r.Began.Before(told[bucket]) && amount(was) > later+later/10 {
 				largest[bucket] = Shrinkage{Bucket: bucket, Backup: r.Number, Was: was, Is: sizes[bucket], Noticed: now}
 			}
 		}
 	}
 	for _, bucket := range slices.Sorted(maps.Keys(largest)) {
-		if s := largest[bucket]; s.Was.Objects >= leastObjects && s.IsSmaller() && !s.Is.NoTrash {
-			n.Shrunk = append(n.Shrunk, s)
+		if s := largest[bucket]; s.Was.Objects >= leastObjects && s.isSmallerIn(amount) && !s.Is.NoTrash {
+			n.note(s)
 		}
 	}
-	n.noteOverwrites(earlier, told, now)
-	maps.DeleteFunc(n.Sizes, func(_ string, s s3backup.Size) bool { return s.Objects < leastObjects || s.NoTrash })
 }
 
-// IsSmaller reports whether the bucket has lost its bytes, and has not got others in their place.
-func (s Shrinkage) IsSmaller() bool { return 3*s.Is.Bytes <= s.Was.Bytes }
+// note adds s to n.Shrunk, unless that names the same bucket and run already.
+func (n *Metadata) note(s Shrinkage) {
+	if !slices.ContainsFunc(n.Shrunk, func(o Shrinkage) bool { return o.Bucket == s.Bucket && o.Backup == s.Backup }) {
+		n.Shrunk = append(n.Shrunk, s)
+	}
+}
+
+// IsSmaller reports whether the bucket has lost its bytes or its objects, and has not got others in their place.
+func (s Shrinkage) IsSmaller() bool { return s.isSmallerIn(bytesOf) || s.isSmallerIn(objectsOf) }
+
+func (s Shrinkage) isSmallerIn(amount measure) bool { return 3*amount(s.Is) <= amount(s.Was) }
 
 // noteOverwrites adds the buckets that have had an accident, whether they have shrunk or not. It names the last run
 // from before the accident began. That beginning may be too early, or that of an earlier accident. So it also names
-// the last run of all, if the bucket has lost much since. told says when a run has last noticed a loss in each bucket.
+// the last run of all, if the bucket has lost much since.
 func (n *Metadata) noteOverwrites(earlier []Run, told map[string]time.Time, now time.Time) {
 	isOfOtherStore := func(r Run) bool { return r.Metadata == nil || r.Metadata.Store != n.Store }
 	runs := slices.DeleteFunc(slices.Clone(earlier), isOfOtherStore)
@@ -72,9 +93,8 @@ func (n *Metadata) noteOverwrites(earlier []Run, told map[string]time.Time, now 
 		}
 		name := func(r Run) {
 			was := r.Metadata.Sizes[bucket]
-			isNamed := slices.ContainsFunc(n.Shrunk, func(s Shrinkage) bool { return s.Bucket == bucket && s.Backup == r.Number })
-			if hadData := was.Objects > 0 || r.Metadata.Sizes == nil; hadData && !isNamed {
-				n.Shrunk = append(n.Shrunk, Shrinkage{Bucket: bucket, Backup: r.Number, Was: was, Is: is, Noticed: now})
+			if hadData := was.Objects > 0 || r.Metadata.Sizes == nil; hadData {
+				n.note(Shrinkage{Bucket: bucket, Backup: r.Number, Was: was, Is: is, Noticed: now})
 			}
 		}
 		last := runs[len(runs)-1]

@@ -57,6 +57,9 @@ func TestWhatCountsAsShrinkage(t *testing.T) {
 		"a deleted bucket":          {Metadata{Sizes: large}, Metadata{Sizes: sizes{}}, 1},
 		"a small bucket":            {Metadata{Sizes: sizes{"photos": {Objects: 99, Bytes: 900}}}, Metadata{Sizes: sizes{}}, 0},
 		"a bucket that gets small":  {Metadata{Sizes: large}, Metadata{Sizes: sizes{"photos": {Objects: 99, Bytes: 890}}}, 0},
+		"most objects, few bytes":   {Metadata{Sizes: large}, Metadata{Sizes: sizes{"photos": {Objects: 33, Bytes: 890}}}, 1},
+		"half of the objects":       {Metadata{Sizes: large}, Metadata{Sizes: sizes{"photos": {Objects: 50, Bytes: 890}}}, 0},
+		"empty objects":             {Metadata{Sizes: sizes{"photos": {Objects: 100}}}, Metadata{Sizes: sizes{}}, 1},
 		"a cache":                   {Metadata{Sizes: large}, Metadata{Sizes: sizes{"photos": {NoTrash: true}}}, 0},
 		"another store":             {Metadata{Sizes: large}, Metadata{Store: "b", Sizes: sizes{}}, 0},
 		"the totals of an old run":  {Metadata{Objects: 100, Bytes: 900}, Metadata{Bytes: 300, Sizes: sizes{}}, 1},
@@ -66,6 +69,20 @@ func TestWhatCountsAsShrinkage(t *testing.T) {
 		if len(c.is.Shrunk) != c.want {
 			t.Errorf("%s: %+v", name, c.is.Shrunk)
 		}
+	}
+}
+
+func TestASlowLossOfSmallObjectsNamesTheRunThatHasThemAll(t *testing.T) {
+	t.Parallel()
+	var runs []Run
+	for i, objects := range []int64{900, 600, 350, 200} {
+		n := &Metadata{Sizes: map[string]s3backup.Size{"docs": {Objects: objects, Bytes: 1e6 + objects}}}
+		began := epoch.Add(time.Duration(i) * time.Hour)
+		n.NoteShrinkage(runs, began)
+		runs = append(runs, Run{Number: uint64(i + 1), Began: began, Metadata: n})
+	}
+	if got := runs[3].Metadata.Shrunk; len(got) != 1 || got[0].Backup != 1 || !got[0].IsSmaller() {
+		t.Errorf("%+v", got)
 	}
 }
 

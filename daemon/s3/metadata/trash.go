@@ -54,7 +54,7 @@ type BucketTrash struct {
 	Usage          TrashUsage
 	Oldest, Newest time.Time // no row was removed outside this span; both are zero without rows
 	CompleteAfter  time.Time // it has all that was removed later, while it was on
-	FormerOwner    string    // of the last deleted bucket of this name that had trash
+	FormerOwner    string    // of the deleted buckets of this name that have trash; "" if they had several
 
 	Today, Yesterday DayOfLosses
 	Burst            Burst // the latest
@@ -210,7 +210,11 @@ func (w *writer) leaveTrash(b *bucket) {
 		return
 	}
 	t := w.trashOf(b.name)
-	if !t.Newest.Before(b.Created) { // else it has only taken the name
+	switch {
+	case t.Newest.Before(b.Created): // it has only taken the name
+	case t.Oldest.Before(b.Created) && t.FormerOwner != b.Owner: // neither owner may get the other's objects
+		t.FormerOwner = ""
+	default:
 		t.FormerOwner = b.Owner
 	}
 	if b.NoTrash { // the next bucket of this name has a trash again

@@ -66,7 +66,7 @@ func IsUndoneBy(t metadata.BucketTrash, at, unchangedSince, now time.Time) bool 
 
 // losses adds up days of losses.
 type losses struct {
-	before               metadata.Usage
+	before               metadata.Amount // its bytes include those of old versions
 	lost, dropped, added metadata.Amount
 	days                 []metadata.DayOfLosses // the earlier first
 }
@@ -77,7 +77,7 @@ func lossesSince(t metadata.BucketTrash, since time.Time) (l losses) {
 			continue
 		}
 		if len(l.days) == 0 {
-			l.before = d.Before
+			l.before = metadata.Amount{Objects: d.Before.Objects, Bytes: d.Before.Bytes}
 		}
 		l.days = append(l.days, d)
 		l.lost, l.dropped, l.added = sum(l.lost, d.Lost), sum(l.dropped, d.Dropped), sum(l.added, d.Added)
@@ -89,16 +89,21 @@ func sum(a, b metadata.Amount) metadata.Amount {
 	return metadata.Amount{Objects: a.Objects + b.Objects, Bytes: a.Bytes + b.Bytes}
 }
 
-// isAccident reports whether two thirds of the bucket are gone, beyond what it has gained. A rename, or a prune after a
+// isAccident reports whether the bucket has lost most of its bytes, or most of its objects.
+func (l losses) isAccident() bool {
+	return l.lost.Objects >= leastObjects && (l.hasLostMost(inBytes) || l.hasLostMost(inObjects) || l.isWipe())
+}
+
+func inBytes(a metadata.Amount) int64   { return a.Bytes }
+func inObjects(a metadata.Amount) int64 { return a.Objects }
+
+// hasLostMost reports whether two thirds of the bucket are gone, beyond what it has gained. A rename, or a prune after a
 // new full backup, gains what it loses. Young objects count too, since a backup program keeps much of its bucket young.
 // But a quarter of the bucket must have been older data, which a queue or a journal does not have.
-// A bucket's bytes include its old versions, so one with those is also judged by its objects.
-func (l losses) isAccident() bool {
-	isMost := func(lost, net, whole int64) bool { return 4*lost >= whole && 3*net >= 2*whole }
+func (l losses) hasLostMost(measure func(metadata.Amount) int64) bool {
 	gone := sum(l.lost, l.dropped)
-	lostMostBytes := isMost(l.lost.Bytes, gone.Bytes-l.added.Bytes, l.before.Bytes) && l.lost.Bytes > 0
-	lostMostObjects := isMost(l.lost.Objects, gone.Objects-l.added.Objects, l.before.Objects) && l.lost.Bytes >= 2*l.added.Bytes
-	return l.lost.Objects >= leastObjects && (lostMostBytes || l.isWipe() || l.before.OldVersions > 0 && lostMostObjects)
+	lost, net, whole := measure(l.lost), measure(gone)-measure(l.added), measure(l.before)
+	return lost > 0 && 4*lost >= whole && 3*net >= 2*whole
 }
 
 // isWipe reports whether two thirds of the bucket were older data that is gone, and one burst has taken as much. Uploads
@@ -112,10 +117,14 @@ func (l losses) isWipe() bool {
 
 // firstWave returns when the losses began on the first day on which they came in several bursts; zero if on none. On
 // such a day the largest burst misses over a twentieth of the bucket, and far more than a prune after a backup would.
+// Bursts are weighed in bytes, so the largest may miss all of a loss that is large only in objects.
 func (l losses) firstWave() time.Time {
 	for _, d := range l.days {
-		missed := d.Lost.Bytes + d.Dropped.Bytes - d.Largest.Deficit
-		if !d.First.IsZero() && missed > l.before.Bytes/20 && missed >= 3*d.Added.Bytes {
+		missed := metadata.Amount{Objects: d.Lost.Objects, Bytes: d.Lost.Bytes + d.Dropped.Bytes - d.Largest.Deficit}
+		missesMuch := func(measure func(metadata.Amount) int64) bool {
+			return measure(missed) > measure(l.before)/20 && measure(missed) >= 3*measure(d.Added)
+		}
+		if !d.First.IsZero() && (missesMuch(inBytes) || missesMuch(inObjects) && !l.hasLostMost(inBytes)) {
 			return d.First
 		}
 	}

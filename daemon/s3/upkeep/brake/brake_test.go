@@ -124,6 +124,30 @@ func TestAnUploadOfHalfTheBucketDoesNotHideItsDeletion(t *testing.T) {
 	l.wantBrake(byOther, func() { l.removeAs(l.other, old...) })
 }
 
+func TestTheLossOfMostObjectsSetsTheBrakeWhateverTheirSize(t *testing.T) {
+	for name, c := range map[string]struct {
+		size      int64
+		meanwhile func(*lab)
+	}{
+		"small ones":            {2 * kib, func(*lab) {}},
+		"empty ones":            {0, func(*lab) {}},
+		"beside a large upload": {2 * kib, func(l *lab) { l.pass(2 * time.Minute); l.add("today/", 1, 10*mib) }},
+		"in waves":              {2 * kib, func(l *lab) { l.pass(time.Hour) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t)
+			l.add("docs/", 300, c.size)
+			l.add("video", 1, 100*mib)
+			l.pass(10*day + 12*time.Hour)
+			l.wantBrake(byOther, func() {
+				l.removeAs(l.other, l.some("docs/", 60)...)
+				c.meanwhile(l)
+				l.removeAs(l.other, l.keys("docs/")...)
+			})
+		})
+	}
+}
+
 func TestAnAccidentThatGoesOnTheNextDayBeganOnTheFirst(t *testing.T) {
 	l := newLabWithPhotos(t)
 	l.wantBrake(byOther, func() {

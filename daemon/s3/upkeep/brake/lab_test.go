@@ -109,7 +109,9 @@ func (l *lab) decide() {
 func (l *lab) putAs(who metadata.Caller, key string, size int64) {
 	l.serial++
 	content := metadata.Content{MD5: md5.Sum(fmt.Append(nil, l.serial))}
-	content.Blobs = []metadata.Blob{{ID: volume.FileID{Volume: 1, Key: volume.Key(l.serial), Cookie: 1}, Size: size}}
+	if size > 0 {
+		content.Blobs = []metadata.Blob{{ID: volume.FileID{Volume: 1, Key: volume.Key(l.serial), Cookie: 1}, Size: size}}
+	}
 	l.pass(10 * time.Millisecond)
 	l.do(who, metadata.Command{PutObject: &metadata.PutObject{Key: key, Content: content}})
 	l.objects[key] = object{size, l.now}

@@ -125,7 +125,13 @@ func TestBackupProgramsRaiseNoWarningInTwoMonths(t *testing.T) {
 			if strings.HasSuffix(name, "with versions") {
 				l.enableVersioning()
 			}
-			l.nights(months(), func(n int) { night(l, n) })
+			l.nights(months(), func(n int) {
+				before := len(l.objects)
+				night(l, n)
+				if is := len(l.objects); before >= 100 && 3*is <= before {
+					t.Errorf("night %d leaves %d of %d objects, so weedd backup would warn", n, is, before)
+				}
+			})
 			l.wantQuiet()
 		})
 	}
@@ -172,6 +178,13 @@ func TestHonestWorkThatDoesRaiseAWarning(t *testing.T) {
 		l := newLab(t)
 		l.nights(52, func(int) { l.add("data/", 8, 16*mib); l.pass(6 * day) })
 		l.wantBrake(byProgram, func() { l.remove(l.older("data/", 8*7*day)...) })
+	})
+	t.Run("most objects are merged into one", func(t *testing.T) {
+		l := newLabWithPhotos(t)
+		parts := l.keys("photos/")
+		l.add("archive", 1, 1200*mib)
+		l.pass(time.Hour)
+		l.wantBrake(byProgram, func() { l.remove(parts...) })
 	})
 	t.Run("pgBackRest keeps one monthly backup, and writes much WAL", func(t *testing.T) {
 		l, p := newLab(t), pgBackRest{fullEvery: 30, keeps: 1, files: 120, walPerDay: 1000 * mib}
