@@ -211,6 +211,7 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 	case replaced >= 0:
 		p.First = h.Disks[replaced].Path + " was replaced, but has the metadata; put it back, or unmount it to go on without it"
 		p.Command = "weedd disk replace --undo " + volume.ShellQuote(h.Disks[replaced].Path)
+		p.Remedy = &Remedy{Kind: ReturnDisk, Paths: []string{h.Disks[replaced].Path}}
 	case unexamined >= 0:
 		p.First = h.Disks[unexamined].Fault() + "; it may have the metadata, so remove that cause or unmount it, and see the status again"
 	case len(left) > 0 && left[0].OldClone && original >= 0:
@@ -222,10 +223,10 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 			lacking = "two"
 		}
 		p.First = "bring back " + lacking + " of the others, and nothing else is needed; only if they are permanently lost, stop weedd (see weedd recover --help)"
-		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
+		p = p.withRecoveryOn(left[0])
 	case len(left) > 0:
 		p.First = tryReplaced + "stop weedd (see weedd recover --help); waiting does not help, because a new disk gets its vote only from a leader"
-		p.Command = "weedd recover --disk " + volume.ShellQuote(left[0].Path)
+		p = p.withRecoveryOn(left[0])
 	case givenUp >= 0:
 		p.First = "bring back the disk with which weedd recover has continued; only if it is permanently lost, stop weedd, and go back to the metadata from before that recovery; " +
 			"if another mounted disk has newer metadata, the command names that"
@@ -235,23 +236,29 @@ func (h *HostDisks) ProblemsWithoutLeader(left []HostDisk, votes int) []ViewProb
 	case mayReturn:
 		p.First = "bring them back, and nothing else is needed; only if all are permanently lost, mount blank disks in their places, and run weedd disk replace --force for each"
 	default:
-		p.First, p.Command = tryReplaced+"make sure that you want to go on without the buckets and objects of S3, which only a backup has now", "weedd takeover --without "+h.listMasters()
+		p.First, p.Command = tryReplaced+"make sure that you want to go on without the buckets and objects of S3, which only a backup has now", "weedd takeover --without "+volume.ShellQuote(strings.Join(h.masterPaths(), ","))
+		p.Remedy = &Remedy{Kind: TakeOverVolumes, Paths: h.masterPaths()}
 	}
 	if p.Command != "" && len(left) > 0 && left[0].OldClone {
-		p.First = left[0].Path + " is an old clone, and lacks the latest metadata; if its original can be read, mount that at a free path, and see the status again" + Then + p.First
+		p = p.WithFirst(left[0].Path + " is an old clone, and lacks the latest metadata; if its original can be read, mount that at a free path, and see the status again" + Then + p.First)
 	}
 	return append(h.FaultProblems(), p)
 }
 
-// listMasters returns the paths of the disks with a master, as one argument of a command.
-func (h *HostDisks) listMasters() string {
-	var paths []string
+// withRecoveryOn advises to go on with the master on the disk d alone.
+func (p ViewProblem) withRecoveryOn(d HostDisk) ViewProblem {
+	p.Command = "weedd recover --disk " + volume.ShellQuote(d.Path)
+	return p.WithRemedy(Remedy{Kind: RecoverMasters, On: d.Node, Paths: []string{d.Path}})
+}
+
+// masterPaths returns the paths of the disks with a master.
+func (h *HostDisks) masterPaths() (paths []string) {
 	for _, d := range h.Disks {
 		if d.Master {
 			paths = append(paths, d.Path)
 		}
 	}
-	return volume.ShellQuote(strings.Join(paths, ","))
+	return paths
 }
 
 // FaultProblems reports the faulty disks while no leader can say whether the others have all their data.

@@ -25,6 +25,8 @@ type ViewProblem struct {
 	Headline string `json:"headline,omitempty"`
 	// Planned says that the problem is a server which was stopped as planned.
 	Planned bool `json:"planned,omitempty"`
+	// Remedy is nil unless weedd fix can mend the problem. The pointer keeps a ViewProblem comparable, as it was released.
+	Remedy *Remedy `json:"remedy,omitempty"`
 }
 
 // The types of problems that masters also report while none of them leads.
@@ -56,14 +58,18 @@ func (p ViewProblem) Steps() []string {
 }
 
 // Advice returns the lines with what to do, and what to type.
-func (p ViewProblem) Advice() []string {
+func (p ViewProblem) Advice() (lines []string) {
+	if p.Remedy != nil {
+		lines = []string{FixHint}
+	}
+	lines = append(lines, p.Steps()...)
 	switch {
 	case p.Command == "":
-		return p.Steps()
+		return lines
 	case p.On != "":
-		return append(p.Steps(), "on "+p.On+": "+p.Command)
+		return append(lines, "on "+p.On+": "+p.Command)
 	}
-	return append(p.Steps(), p.Command)
+	return append(lines, p.Command)
 }
 
 // CheckNotRunning is the first step for a node that seems to be down.

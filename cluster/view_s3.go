@@ -203,6 +203,7 @@ type NamesState struct {
 	Founding uint64     `json:"founding,omitempty"`
 	// WaitsFor says why the metadata is not served, and what helps; "" if it is.
 	WaitsFor string        `json:"waits_for,omitempty"`
+	Remedy   *Remedy       `json:"-"` // for that
 	Leader   NodeID        `json:"leader,omitempty"`
 	Members  []NamesMember `json:"members,omitempty"` // the masters, and voters that are none any more; by address
 	// Leftovers are the collections of earlier stores. Nothing sweeps them; an operator may delete them.
@@ -224,6 +225,9 @@ type NamesMember struct {
 	HasNames bool   `json:"has_names"`
 	Applied  uint64 `json:"applied"` // the index of the last log entry in its rows
 	Lag      uint64 `json:"lag"`     // log entries that it is behind the most advanced member
+	// The end of its log. The term comes first in a comparison.
+	LogTerm  uint64 `json:"-"`
+	LogIndex uint64 `json:"-"`
 	// Current says that it follows the leader, and has nearly all of its entries.
 	Current bool   `json:"current"`
 	Size    int64  `json:"size"`           // bytes on its disk
@@ -361,6 +365,8 @@ type S3Loss struct {
 	Bytes int64 `json:"bytes"`
 	// Objects counts the versions and uploads that lack those blobs. It is 0 while they are not counted, or are too many.
 	Objects int `json:"objects,omitempty"`
+	// Accepted counts the blobs whose loss is accepted. It may fall ten minutes late.
+	Accepted int64 `json:"accepted,omitempty"`
 	// InTrash says that the trash lacks blobs too. They are not counted.
 	InTrash bool `json:"in_trash,omitempty"`
 	// Known is false until the check has covered all that has happened. More may be lost meanwhile.
@@ -376,6 +382,12 @@ func (s *ViewS3) LostBlobs() *S3Loss {
 		return nil
 	}
 	return s.Contents.Lost
+}
+
+// HasAcceptedLoss reports whether objects lack blobs whose loss an operator has accepted. s may be nil.
+func (s *ViewS3) HasAcceptedLoss() bool {
+	lost := s.LostBlobs()
+	return lost != nil && lost.Accepted > 0
 }
 
 // IsUnchecked reports whether objects may lack blobs that the view does not count yet. s may be nil.

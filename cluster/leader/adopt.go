@@ -232,11 +232,11 @@ func changedFilesProblems(volumes []placement.Volume, hasS3 bool) []cluster.View
 	p := warnProblem(filesChanged,
 		"another program, such as SeaweedFS, has written to the files of %s since weedd last ran, or they are damaged",
 		volume.Count(n, "volume"))
-	p.First = saveChangedFiles
+	p = p.WithFirst(saveChangedFiles)
 	if !hasS3 {
-		p.First += cluster.Then + "only if SeaweedFS has run on them, adopt them as they are now: " +
-			"stop weedd on all hosts, move its data directory elsewhere, " +
-			"delete the *.wcopy files next to the volumes, and start weedd again"
+		p = withStepAfter(p, "only if SeaweedFS has run on them, adopt them as they are now: "+
+			"stop weedd on all hosts, move its data directory elsewhere, "+
+			"delete the *.wcopy files next to the volumes, and start weedd again")
 	}
 	return []cluster.ViewProblem{p}
 }

@@ -79,8 +79,19 @@ func (a *adviser) idleDiskNote(node volume.NodeID, name, dir string) (p cluster.
 	if _, isOnDisk := a.view.FindDisk(node); isOnDisk || !draining || !drain.Done || drain.Dir == "" {
 		return p, false
 	}
-	return infoProblem(diskDrained, "volume server %s: %s works, but is drained, and so stays empty; to use it again, run weedd drain --undo %s %s",
-		name, dir, volume.ShellQuote(a.address(node)), volume.ShellQuote(dir)), true
+	p = infoProblem(diskDrained, "volume server %s: %s works, but is drained, and so stays empty; to use it again, run weedd drain --undo %s %s",
+		name, dir, volume.ShellQuote(a.address(node)), volume.ShellQuote(dir))
+	return a.withDiskRemedy(p, cluster.UseDisk, node, dir), true
+}
+
+// withDiskRemedy gives p a remedy for the directory of a node, unless that is on a host with disks.
+func (a *adviser) withDiskRemedy(
+	p cluster.ViewProblem, kind cluster.RemedyKind, node volume.NodeID, dir string,
+) cluster.ViewProblem {
+	if _, isOnDisk := a.view.FindDisk(node); isOnDisk {
+		return p
+	}
+	return p.WithRemedy(cluster.Remedy{Kind: kind, Nodes: []volume.NodeID{node}, Paths: []string{dir}})
 }
 
 // diskProblem returns the problem, with advice, of a directory that is full, failed or missing.
@@ -93,14 +104,21 @@ func (a *adviser) diskProblem(node volume.NodeID, name string, d volume.DiskRepo
 		return withFirstStep(infoProblem(diskDrained, "volume server %s: %s; it is drained", name, d.Trouble()),
 			"take it out of the store with weedd disk remove %s", volume.ShellQuote(disk.Path))
 	case draining && drain.Work.Copies == 0:
-		return withFirstStep(infoProblem(diskDrained, "volume server %s: %s; it is drained", name, d.Trouble()),
+		p := withFirstStep(infoProblem(diskDrained, "volume server %s: %s; it is drained", name, d.Trouble()),
 			"replace the disk and undo the drain, or remove it from volume.disks and restart weedd")
+		if d.Full || drain.Dir == "" {
+			return p
+		}
+		return a.withDiskRemedy(p, cluster.ExchangeDisk, node, d.Dir)
 	case d.Full:
 		return a.adviseOnFullDisk(warnProblem(diskFull, "volume server %s: %s", name, d.Trouble()), node, d.Dir)
 	}
 	p := errorProblem(diskFailed, "volume server %s: %s", name, d.Trouble())
 	if draining {
 		p.What += "; it is being drained"
+		if d.Missing && drain.Stuck > 0 { // a new disk may be the only place for its copies
+			return a.withDiskRemedy(p, cluster.ExchangeDisk, node, d.Dir)
+		}
 		return p
 	}
 	return a.adviseOnFailedDisk(p, node, d)
@@ -112,19 +130,32 @@ func (a *adviser) adviseOnFailedDisk(
 ) cluster.ViewProblem {
 	p = withCommand(p, "", "weedd drain", a.address(node), d.Dir)
 	if d.Missing {
-		return withFirstStep(p, "if it is only unmounted, mount the disk again"+
+		p = withFirstStep(p, "if it is only unmounted, mount the disk again"+
 			cluster.Then+"if it has failed, "+howToRepairDisk)
+		return a.withDiskRemedy(p, cluster.DrainDisk, node, d.Dir)
 	}
 	// The advised drain helps only if all its copies can be moved. Otherwise drain.Volume is the first that cannot.
 	drain := a.simulateDrain(node, d.Dir)
 	if drain.Stuck == 0 {
-		return p
+		return a.withDiskRemedy(p, cluster.DrainDisk, node, d.Dir)
 	}
 	if _, lacksSource := a.blockingProblem(drain.Volume); lacksSource { // a new destination would not help
-		return withFirstStep(p, "remove the cause, which dmesg may show, and start weedd there if it has ended"+
+		p = withFirstStep(p, "remove the cause, which dmesg may show, and start weedd there if it has ended"+
 			cluster.Then+"if the disk still fails, "+howToRepairDisk+" (%s)", drain.Why)
+		return a.withDiskRemedy(p, cluster.DrainDisk, node, d.Dir)
 	}
-	return withFirstStep(p, "add a disk or a volume server that can take its copies (%s)", drain.Why)
+	p = withFirstStep(p, "add a disk or a volume server that can take its copies (%s)", drain.Why)
+	if a.mayHaveLastCopy(node) {
+		return p
+	}
+	return a.withDiskRemedy(p, cluster.ExchangeDisk, node, d.Dir)
+}
+
+// mayHaveLastCopy reports whether some volume has no copy in sync but on the node, or has shards there.
+func (a *adviser) mayHaveLastCopy(node volume.NodeID) bool {
+	return slices.ContainsFunc(a.observed.Volumes, func(v placement.Volume) bool {
+		return volume.HasNode(v.Entry.InSync, node) && (len(v.Entry.InSync) == 1 || v.Entry.Coding != nil)
+	})
 }
 
 // howToRepairDisk has the last steps before a failed disk is drained. weedd must stop, because its open files keep the
@@ -148,10 +179,14 @@ func (a *adviser) simulateDrain(node volume.NodeID, dir string) cluster.ViewDrai
 // be moved. A new destination helps only if that volume can be copied.
 func (a *adviser) adviseOnStuckDrain(p cluster.ViewProblem, d cluster.ViewDrain) cluster.ViewProblem {
 	if cause, blocked := a.blockingProblem(d.Volume); blocked {
-		p.First, p.Command, p.On = cause.First, cause.Command, cause.On
-		return p
+		p.Command, p.On = cause.Command, cause.On
+		return p.WithFirst(cause.First) // the volume's own problem has the remedy
 	}
-	return withFirstStep(p, "%s; or give up the drain with %s", addSpaceAdvice, undoCommand(d))
+	p = withFirstStep(p, "%s; or give up the drain with %s", addSpaceAdvice, undoCommand(d))
+	if d.Dir != "" && a.coversWorkingDisk(d) {
+		return a.withDiskRemedy(p, cluster.UseDisk, d.Node, d.Dir)
+	}
+	return p
 }
 
 // undoCommand returns the command that ends a drain.
@@ -271,7 +306,7 @@ func (a *adviser) firstExpectedBack(holders []volume.Holder) (_ cluster.ViewNode
 func (a *adviser) adviseOnShards(p cluster.ViewProblem, vol placement.Volume) cluster.ViewProblem {
 	s, ok := placement.ShardsBesideAnotherCopy(a.observed, &vol)
 	if !ok {
-		return p
+		return a.withGivingUp(p, []volume.ID{vol.Entry.Volume}, nil)
 	}
 	return withFirstStep(p, "move the disk %s of %s into a host that has no files of this volume: "+
 		"the disk has shards that the volume lacks, but a node serves only one copy of a volume",
@@ -296,15 +331,28 @@ func (a *adviser) adviseOnRescue(p cluster.ViewProblem, id volume.ID) cluster.Vi
 			"the copy then continues by itself, at the latest after a restart of weedd there. "+
 			"If it cannot, save its files with weedd volume export, and give it up with %s", instead)
 	case r.Promote != "":
-		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd promote", id.String(), a.address(r.Promote))
+		p = withCommand(withFirstStep(p, allLostAdvice), "", "weedd promote", id.String(), a.address(r.Promote))
+		return a.withGivingUp(p, nil, map[volume.ID]volume.NodeID{id: r.Promote})
 	case r.Forget:
-		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd forget", id.String())
+		p = withCommand(withFirstStep(p, allLostAdvice), "", "weedd forget", id.String())
+		return a.withGivingUp(p, []volume.ID{id}, nil)
 	case r.Recover:
 		p.What += "; a copy is newer than the masters know, probably because one was restored from a snapshot"
 		return withRecovery(p, a.view)
 	}
 	return withFirstStep(p, "save the files of the copies that are left with weedd volume export; "+
 		"then stop weedd on their hosts, give the volume up with weedd forget %d, and start weedd on them again", id)
+}
+
+// withGivingUp gives p the remedy to forget and promote volumes. It gives none while a volume server is expected back,
+// since that may have a copy which the catalog does not list.
+func (a *adviser) withGivingUp(
+	p cluster.ViewProblem, forget []volume.ID, promote map[volume.ID]volume.NodeID,
+) cluster.ViewProblem {
+	if len(a.serversExpectedBack()) > 0 {
+		return p
+	}
+	return p.WithRemedy(cluster.Remedy{Kind: cluster.GiveUpCopies, Volumes: forget, Promote: promote})
 }
 
 const allLostAdvice = "bring back a disk or data directory that has a copy in sync, and nothing else is needed; " +
@@ -340,15 +388,21 @@ func (a *adviser) unsureProblem(unsure placement.UnsureStatus) cluster.ViewProbl
 			p = withFirstStep(p, "start those nodes with all their disks, and nothing else is needed; "+
 				"only if a missing node or disk is permanently lost, %s", howToStopForRecovery(a.view))
 		}
-		return withCommand(p, a.view.Leader.Address, "weedd recover --without", strings.Join(ids, ","))
+		p = withCommand(p, a.view.Leader.Address, "weedd recover --without", strings.Join(ids, ","))
+		if len(a.view.Masters) == 1 && a.view.Disks == nil && !slices.ContainsFunc(unsure.Without, func(id volume.NodeID) bool { return a.alive[id] }) {
+			p = p.WithRemedy(cluster.Remedy{Kind: cluster.RecoverMasters, On: a.view.Leader.ID, Nodes: unsure.Without})
+		}
+		return p
 	case len(unsure.Forget) > 0: // no node has a usable copy of these
 		for _, id := range unsure.Forget[:min(len(unsure.Forget), maxForgetVolumes)] {
 			ids = append(ids, id.String())
 		}
-		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd forget", ids...)
+		p = withCommand(withFirstStep(p, allLostAdvice), "", "weedd forget", ids...)
+		return a.withGivingUp(p, unsure.Forget, unsure.Promotable)
 	case unsure.Incomplete != 0: // the newest copy of this volume was not in sync
 		node := a.address(unsure.IncompleteOn)
-		return withCommand(withFirstStep(p, allLostAdvice), "", "weedd promote", unsure.Incomplete.String(), node)
+		p = withCommand(withFirstStep(p, allLostAdvice), "", "weedd promote", unsure.Incomplete.String(), node)
+		return a.withGivingUp(p, nil, unsure.Promotable)
 	case unsure.Behind != 0: // the newest copy of this volume has missed a compaction
 		return withFirstStep(p, "bring back a disk that has a newer copy of volume %d; "+
 			"or save its files with weedd volume export, stop weedd on the nodes that have a copy, "+
@@ -381,10 +435,22 @@ func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, id volume.NodeID, name
 	hasMaster := slices.ContainsFunc(a.view.Masters, isOnThatHost)
 	if isOfType(p, nodeDown) && !hasMaster && slices.Contains(a.observed.Waived, id) {
 		// It may have been a master, and must not return with its state from before; see limit 2 in LIMITS.md.
-		p.First += cluster.Then + "weedd recover has given that host up, so move raft out of its data directory, " +
-			"which is usually /var/lib/weedd; skip that if weedd has started there at boot, and look at the status again"
+		p = withStepAfter(p, "weedd recover has given that host up, so move raft out of its data directory, "+
+			"which is usually /var/lib/weedd; skip that if weedd has started there at boot, and look at the status again")
 	}
 	return withCommand(p, address, startCommand)
+}
+
+// withGivingUpNode gives p, the problem of the node id which is down, a remedy that gives the node up. It gives none to
+// a node that runs with another key, or on a disk of a host with disks.
+func (a *adviser) withGivingUpNode(
+	p cluster.ViewProblem, id volume.NodeID, address string, r cluster.Remedy,
+) cluster.ViewProblem {
+	if _, isOnDisk := a.view.FindDisk(id); isOnDisk || a.wrongKey.has(address) {
+		return p
+	}
+	r.Kind = cluster.GiveUpNodes
+	return p.WithRemedy(r)
 }
 
 // expectedBack returns the volume server id if it is down and expected to return. A server that was replaced,

@@ -237,7 +237,7 @@ func (a *adviser) lostFilesProblem(r *volume.CopyReport, e *volume.Entry) cluste
 	}
 	p = a.adviseOnLostFiles(p, e, ids)
 	if unnamedFiles > 0 {
-		p.First += "; repeat both with the files that are named next"
+		p = p.WithFirst(p.First + "; repeat both with the files that are named next")
 	}
 	return p
 }

@@ -17,11 +17,19 @@ const (
 // withDownServers puts a step before the advice of each problem: start the volume servers that are down and expected
 // back. why is the reason given for that step.
 func withDownServers(v *cluster.View, why string, problems ...cluster.ViewProblem) []cluster.ViewProblem {
-	// All such servers count, not only a volume's holders: after a restore from a snapshot, the newer data may be in
-	// a copy that the catalog does not list.
-	a := adviser{view: v}
-	var down []string
-	for _, n := range v.Nodes {
+	down := (&adviser{view: v}).serversExpectedBack()
+	for i, p := range problems {
+		if len(down) > 0 {
+			problems[i] = withStartFirst(p, strings.Join(down, " and "), why)
+		}
+	}
+	return problems
+}
+
+// serversExpectedBack names the volume servers that are down and expected back. All count, not only a volume's holders:
+// after a restore from a snapshot, the newer data may be in a copy that the catalog does not list.
+func (a *adviser) serversExpectedBack() (down []string) {
+	for _, n := range a.view.Nodes {
 		if n.Alive {
 			continue
 		}
@@ -29,12 +37,7 @@ func withDownServers(v *cluster.View, why string, problems ...cluster.ViewProble
 			down = append(down, a.address(n.ID))
 		}
 	}
-	for i, p := range problems {
-		if len(down) > 0 {
-			problems[i] = withStartFirst(p, strings.Join(down, " and "), why)
-		}
-	}
-	return problems
+	return down
 }
 
 // withStartFirst puts the start of a volume server before the steps of p.

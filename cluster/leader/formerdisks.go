@@ -43,7 +43,8 @@ func (a *adviser) adviseOnFormerDisks(others []cluster.ViewProblem) (problems []
 			p := errorProblem(diskNeeded,
 				"%s was replaced or removed, but has data of %s that no disk of the store has",
 				d.Path, volume.Count(neededHere, "volume"))
-			problems = append(problems, withCommand(p, remoteDiskHost(v), "weedd disk rescue", d.Path))
+			p = withCommand(p, remoteDiskHost(v), "weedd disk rescue", d.Path)
+			problems = append(problems, p.WithRemedy(cluster.Remedy{Kind: cluster.RescueDisk, Paths: []string{d.Path}}))
 			replaceGivingUp(others, "first rescue the data on "+d.Path)
 		}
 	}
@@ -71,7 +72,7 @@ func (a *adviser) adviseOnCopiesOfShards(problems []cluster.ViewProblem) {
 func precedeGivingUp(problems []cluster.ViewProblem, step string) {
 	for i, p := range problems {
 		if givesUpCopies(p) {
-			problems[i].First = step + cluster.Then + p.First
+			problems[i] = withStepBefore(p, step)
 		}
 	}
 }
@@ -80,7 +81,7 @@ func precedeGivingUp(problems []cluster.ViewProblem, step string) {
 func replaceGivingUp(problems []cluster.ViewProblem, step string) {
 	for i, p := range problems {
 		if givesUpCopies(p) {
-			problems[i].First, problems[i].Command, problems[i].On = step, "", ""
+			problems[i] = withOnlyStep(p, "%s", step)
 		}
 	}
 }
@@ -102,7 +103,7 @@ func adviseOnDuplicate(problems []cluster.ViewProblem, d cluster.HostDisk) {
 	}
 	for i, p := range problems {
 		if givesUpCopies(p) || isOfType(p, objectsLost) {
-			problems[i].First = strings.TrimSuffix(strings.Join(append(steps, p.First), cluster.Then), cluster.Then)
+			problems[i] = withStepBefore(p, strings.Join(steps, cluster.Then))
 		}
 	}
 }

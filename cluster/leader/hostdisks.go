@@ -38,7 +38,7 @@ func adviseOnFullDisks(v *cluster.View, problems []cluster.ViewProblem) {
 	}
 	for i, p := range problems {
 		if strings.HasPrefix(p.First, deleteAdvice) {
-			problems[i].First = replaceBeforeDeleting
+			problems[i] = p.WithFirst(replaceBeforeDeleting)
 		}
 	}
 }
@@ -63,9 +63,13 @@ func (a *adviser) withDiskProblems(others []cluster.ViewProblem) []cluster.ViewP
 		problems = append(problems, infoProblem(settingIgnored, "%s", note))
 	}
 	if lacksTwoDisksWithRoom(v) { // this more exact problem takes the place of the general one
-		others = withoutProblems(others, uploadsRefused)
+		others = withoutProblems(others, uploadsRefused, roomComing)
 		p := warnProblem(uploadsRefused, "uploads are refused: they need two disks that work and have room")
-		problems = append(problems, withFirstStep(p, replaceBeforeDeleting))
+		p = withFirstStep(p, replaceBeforeDeleting)
+		if slices.ContainsFunc(a.causes, fullCause.isPassing) {
+			p = noRoomProblem("uploads", a.causes)
+		}
+		problems = append(problems, p)
 	}
 	for _, d := range v.Disks.Disks {
 		if d.OldClone {
@@ -131,8 +135,8 @@ func (a *adviser) problemOfDisk(d cluster.HostDisk, others []cluster.ViewProblem
 		p = unusedDiskProblem(v, d, d.RanApart || mayLackData(v, others))
 		// After a takeover, a replaced disk may have files that the store never got; see limit 3 in LIMITS.md.
 		if d.State == cluster.DiskReplaced && a.catalog.Inherited().BeganWithTakeover() {
-			p.First = "the takeover may have continued from unfinished copies, " +
-				"so first check that no file is missing; " + howToExport(d) + cluster.Then + p.First
+			p = withStepBefore(p, "the takeover may have continued from unfinished copies, "+
+				"so first check that no file is missing; "+howToExport(d))
 		}
 		return p, true
 	}
@@ -145,8 +149,8 @@ func adaptCommandsToDisks(v *cluster.View, problems []cluster.ViewProblem) {
 	leaderDisk, leaderIsOnDisk := v.FindDisk(v.Leader.ID)
 	for i, p := range problems {
 		losesNothing := v.Disks.SurvivesTwo && !hasTooManyFaulty(v.Disks) && !isUnreadable(p)
-		if losesNothing {
-			p.First = strings.ReplaceAll(p.First, "replace --force", "replace")
+		if losesNothing && strings.Contains(p.First, "replace --force") {
+			p = p.WithFirst(strings.ReplaceAll(p.First, "replace --force", "replace"))
 		}
 		if leaderIsOnDisk && strings.HasPrefix(p.Command, "weedd recover") {
 			p = withCommand(p, remoteDiskHost(v), p.Command+" --disk", leaderDisk.Path)
@@ -208,7 +212,14 @@ func faultyDiskProblem(v *cluster.View, d cluster.HostDisk, lacksSource bool) cl
 		headline = fmt.Sprintf("%d disks are out of use", n)
 	}
 	p := withHeadline(errorProblem(diskOutOfUse, "%s", d.Fault()), headline)
-	return withReplaceCommand(v, withFirstStep(p, "%s", steps), d.Path)
+	p = withReplaceCommand(v, withFirstStep(p, "%s", steps), d.Path)
+	switch {
+	case d.Master && v.S3.LacksLeader():
+		return p
+	case lacksSource || hasTooManyFaulty(v.Disks):
+		return p.WithRemedy(cluster.Remedy{Kind: cluster.GiveUpDisk, Paths: []string{d.Path}})
+	}
+	return p.WithRemedy(cluster.Remedy{Kind: cluster.ReplaceDisk, Paths: []string{d.Path}})
 }
 
 // howToMountBlank says how to put a blank disk in the place of the faulty disk d.
@@ -240,7 +251,7 @@ func withReplaceCommand(v *cluster.View, p cluster.ViewProblem, path string) clu
 		if losesNothing := v.Summary.NotWhole == 0 && !v.S3.LacksLeader(); losesNothing {
 			command += " --force"
 		} else {
-			p.First += cluster.Then + "bring back the other disks, or add --force to give up what only they have"
+			p = withStepAfter(p, "bring back the other disks, or add --force to give up what only they have")
 		}
 	}
 	return withCommand(p, remoteDiskHost(v), command, path)
@@ -283,8 +294,12 @@ func unusedDiskProblem(v *cluster.View, d cluster.HostDisk, mayBeNeeded bool) cl
 	case mayBeNeeded && (wasOfThisStore(d) || isUnrecognized(d)):
 		return withFirstStep(p, "keep its files while the store may lack data; %s", howToExport(d))
 	case d.State == cluster.DiskReplaced || d.State == cluster.DiskForeign:
-		return withFirstStep(p,
+		p = withFirstStep(p,
 			"unmount it; or, if nothing on it is needed, delete its directory weedd-node, which makes it blank")
+		if wasOfThisStore(d) || isUnrecognized(d) {
+			p = withSearchAgain(v, p, v.Disks.Disks[0].Node, d.VolumesDir()) // the members come first
+		}
+		return p
 	case d.IsUnexamined() && mayBeNeeded:
 		return p // p says why it cannot be read; no advice to unmount it, since it may have data that the store lacks
 	case d.State != cluster.DiskBlank:

@@ -555,6 +555,41 @@ func TestAFullDiskBesideALostOneRefusesUploads(t *testing.T) {
 	})
 }
 
+func TestUploadsAreNotCalledRefusedWhileTheTrashGivesWayBesideALostDisk(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l, s3 := onDisks(t, 1, "a", "b", "c"), wholeS3()
+		l.garbage = 0.3
+		l.repairSoon() // a new leader takes that threshold
+		s3.Contents.Trash.Bytes = 1 << 30
+		masters := l.view().Masters
+		l.setS3(s3)
+		l.setMasters(masters...)
+		l.grow(volume.Spec{Collection: volume.ReservedCollection(s3Store)}) // its only copy lacks no other
+		holder := l.view().Volumes[len(l.view().Volumes)-1].Entry.Primary
+		l.reports(holder, func(r *volume.Report) {
+			d := &r.Disks[0]
+			d.Full, d.Fenced, d.AllB, d.FreeB = true, "it is full", 1<<40, 1<<39
+			for i, c := range r.Copies {
+				if volume.IsReserved(c.Spec.Collection) {
+					r.Copies[i].Size = 1 << 39
+				}
+			}
+		})
+		saysOfTrash := func(text string) func([]cluster.ViewProblem) bool {
+			return func(all []cluster.ViewProblem) bool {
+				return slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return strings.Contains(p.What+"; "+p.First, text) })
+			}
+		}
+		l.sees("it gives way", saysOfTrash("gives way to uploads; wait"))
+		other := volume.NodeID(map[bool]string{false: "a", true: "b"}[holder == "a"])
+		l.kill(other)
+		l.setDisk(other, cluster.DiskMissing)
+		l.sees("it still does", func(all []cluster.ViewProblem) bool {
+			return saysOfTrash("uploads have to wait")(all) && !saysOfTrash("refused")(all)
+		})
+	})
+}
+
 func TestAFormerWholeCopyIsNamedBeforeItsShardsAreForgotten(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := coded(t)

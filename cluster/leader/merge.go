@@ -119,6 +119,8 @@ func waitingForksProblem(view placement.View, waiting []placement.Volume) cluste
 	} else if downPrimary != "" {
 		p = withFirstStep(p, "start node %s, which has to do the merge; "+
 			"or if its copy is permanently lost, name another node with --keep", downPrimary)
+	} else {
+		p = p.WithRemedy(cluster.Remedy{Kind: cluster.MergeForks, Volumes: ids})
 	}
 	return withCommand(p, "", "weedd merge", arguments...)
 }

@@ -28,7 +28,7 @@ func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 	}
 	for _, loss := range losses {
 		if loss.Store == v.S3.Store {
-			problems = append(problems, withHeadline(presentLossProblem(loss, v.Backup), headline))
+			problems = append(problems, withHeadline(presentLossProblem(loss, v.Backup), headline).WithRemedy(regaining))
 			continue
 		}
 		collection := volume.ReservedCollection(loss.Store)
@@ -36,10 +36,15 @@ func metadataLossProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 			collection)
 		steps := append(waysBack(v.Backup), "make sure that you need none of the rest, because it will be deleted")
 		p = withFirstStep(withHeadline(p, headline), "%s", strings.Join(steps, cluster.Then))
-		problems = append(problems, withCommand(p, "", "weedd collection delete", collection))
+		p = withCommand(p, "", "weedd collection delete", collection)
+		problems = append(problems, p.WithRemedy(cluster.Remedy{Kind: cluster.RegainMetadata, Collection: collection}))
 	}
-	return slices.Compact(problems) // several recoveries of one store give equal problems
+	isSame := func(a, b cluster.ViewProblem) bool { return a.What == b.What } // as after several recoveries of one store
+	return slices.CompactFunc(problems, isSame)
 }
+
+// regaining is the remedy for lost metadata of the present store.
+var regaining = cluster.Remedy{Kind: cluster.RegainMetadata}
 
 // presentLossProblem reports that the present store may have lost changes of its metadata, or certainly has if
 // loss.Dropped describes them. Its steps revoke the keys that work again because their changes are lost, restore what

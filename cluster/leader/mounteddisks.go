@@ -24,6 +24,7 @@ func adviseOnMountedDisks(v *cluster.View, problems []cluster.ViewProblem) {
 	}
 	for i, p := range problems {
 		givesUpObjects, givesUpFiles := p.Command == acceptLossCommand, strings.HasPrefix(p.Command, "weedd rm ")
+		maySearch := givesUpObjects && p.Remedy != nil && len(searchable) > 0
 		switch {
 		case !givesUpObjects && !givesUpFiles:
 			continue
@@ -39,8 +40,21 @@ func adviseOnMountedDisks(v *cluster.View, problems []cluster.ViewProblem) {
 		if givesUpObjects { // records that were cut off a log may have them too, but are not kept for long
 			p = withCutTailSteps(v, p)
 		}
+		if maySearch {
+			p = p.WithRemedy(searchOf(v, searchable))
+		}
 		problems[i] = p
 	}
+}
+
+// searchOf returns the remedy that takes lost objects from disks which are not in use.
+func searchOf(v *cluster.View, disks []cluster.HostDisk) cluster.Remedy {
+	sources := leftoverDirs(v)
+	onThatHost := v.Disks.Disks[0].Node // the members come first
+	for _, d := range disks {
+		sources = withSources(sources, onThatHost, d.VolumesDir())
+	}
+	return cluster.Remedy{Kind: cluster.SearchDisks, Sources: sources}
 }
 
 // searchableDisks returns the mounted disks that are not in use, but once belonged to this store. If there are none, it

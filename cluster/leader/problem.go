@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 
 	"weedd/cluster"
 	"weedd/volume"
@@ -118,10 +119,19 @@ func about(name string, problems ...cluster.ViewProblem) []cluster.ViewProblem {
 }
 
 // withFirstStep sets what a person must do about a problem. If the problem has a command, this step comes before that
-// command. Otherwise the step alone ends the problem.
+// command. Otherwise the step alone ends the problem. The problem loses its remedy.
 func withFirstStep(p cluster.ViewProblem, format string, args ...any) cluster.ViewProblem {
-	p.First = fmt.Sprintf(format, args...)
-	return p
+	return p.WithFirst(fmt.Sprintf(format, args...))
+}
+
+// withStepBefore puts a step before those of a problem, which loses its remedy.
+func withStepBefore(p cluster.ViewProblem, step string) cluster.ViewProblem {
+	return p.WithFirst(strings.TrimSuffix(step+cluster.Then+p.First, cluster.Then))
+}
+
+// withStepAfter puts a step after those of a problem, which loses its remedy.
+func withStepAfter(p cluster.ViewProblem, step string) cluster.ViewProblem {
+	return p.WithFirst(p.First + cluster.Then + step)
 }
 
 // withOnlyStep replaces all advice of a problem, including its command, by one step.

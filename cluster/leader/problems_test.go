@@ -68,6 +68,7 @@ func (c problemCase) run(t *testing.T) {
 		return i >= 0
 	})
 	l.checkSummaries()
+	checkKindOfRemedy(t, p)
 	switch {
 	case strings.Contains(p.Command, "--yes"):
 		t.Fatalf("the command loses data without asking: %+v", p)

@@ -49,6 +49,7 @@ func (l *lab) view() cluster.View {
 	if err != nil {
 		l.t.Fatal(err)
 	}
+	checkRemedies(l.t, v)
 	return v
 }
 

@@ -127,7 +127,7 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 	if s.OfS3 < missingRoom(s.Disk) || s.OfS3 == 0 { // not even all of the trash could free this disk
 		objects.Trash = cluster.S3Trash{}
 	}
-	compactable := compactableBytes(s)
+	compactable, inVain := compactableBytes(s), t.space.strandedInVain(s)
 	otherBytes := bytesOfOtherFiles(s)
 	othersTakeMuch := otherBytes >= int64(s.Disk.AllB/4) || haveOthersEatenReserve(s)
 	c := fullCause{at: placement.Location{Node: s.Node, Dir: s.Disk.Dir}, advice: freeSpaceAdvice}
@@ -145,7 +145,7 @@ func (t *term) causeOf(s placement.Shortage, s3 *cluster.ViewS3) fullCause {
 	case compactable > 0:
 		c.what = fmt.Sprintf("room is coming: a compaction is freeing %s of deleted data", cluster.Bytes(compactable))
 		c.passing, c.advice = true, "wait"
-	case objects.Trash.Bytes > 0 && s.LacksCopies:
+	case objects.Trash.Bytes > 0 && wouldStrandTrash(s, objects, inVain):
 		c.what = fmt.Sprintf("the %s in the trash of S3 cannot be freed while a copy is down", cluster.Bytes(objects.Trash.Bytes))
 		c.advice = "bring back or replace what is down; or add a disk or a volume server"
 	case objects.Trash.Bytes > 0 && haveOthersEatenReserve(s):
@@ -294,7 +294,7 @@ func (f *roomForecast) noteSurvey(coming bool, now time.Time) {
 // space and room may be coming. The upload then waits instead of failing.
 func (f *roomForecast) explain(view placement.View, req GrowRequest, err error, now time.Time) error {
 	mayBeComing := f.coming || !now.After(f.unknownUntil)
-	if !errors.Is(err, volume.ErrNoSpace) || f.fullDisks == 0 || !mayBeComing {
+	if !placement.LacksRoom(err) || f.fullDisks == 0 || !mayBeComing {
 		return err
 	}
 	if _, placeErr := placement.ChooseNodes(view, req); placeErr == nil { // it fits, so it was refused for another reason

@@ -88,7 +88,9 @@ func unservedProblem(s *cluster.ViewS3) cluster.ViewProblem {
 	default:
 		p = errorProblem(s3Unserved, "S3 is not served: %s", why)
 	}
-	return withFirstStep(p, "%s", advice)
+	p = withFirstStep(p, "%s", advice)
+	p.Remedy = s.Remedy
+	return p
 }
 
 // metadataMemberProblems reports the trouble of each master that keeps the metadata of S3. It skips masters that are
@@ -215,7 +217,7 @@ func s3ContentsProblems(v *cluster.View) (problems []cluster.ViewProblem) {
 			"at least %d pieces of data belong to no object, so metadata may have been lost", c.Orphans)
 		p = withFirstStep(p, "copy what you need of them with weedd s3 salvage --bucket salvaged"+cluster.Then+
 			"make sure that you need none of the rest, because it will be deleted")
-		problems = withDownServers(v, returnHelpsSalvage, withCommand(p, "", "weedd s3 check --sweep"))
+		problems = withDownServers(v, returnHelpsSalvage, withCommand(p, "", "weedd s3 check --sweep").WithRemedy(regaining))
 	}
 	if c.Unswept != "" {
 		problems = append(problems, infoProblem(sweepIncomplete,

@@ -58,6 +58,11 @@ var s3Cases = []problemCase{
 			began := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 			s.Contents.Trash.Accidents, s.Contents.Trash.Largest = 1, []cluster.S3Accident{{Bucket: "logs", Began: began, By: "key app", LostObjects: 900, OfObjects: 1000}}
 		})},
+	{is: "mass-deletion", when: "by a key that may be stolen", says: `"A leaked secret" in BUCKETS.md`, command: "weedd s3 rewind s3://logs --at 2029-12-31T23:59:59.999999999Z",
+		cause: endedByCommand(func(s *cluster.ViewS3) {
+			began := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+			s.Contents.Trash.Accidents, s.Contents.Trash.Largest = 1, []cluster.S3Accident{{Bucket: "logs", Began: began, By: "key app", Incomplete: true}}
+		})},
 	{is: "trash-in-the-way", says: "leave no room for the trash of other buckets", cause: func(t *testing.T) (*lab, func()) {
 		l, s := grown(t, 0, "a"), wholeS3()
 		l.reports("a", func(r *volume.Report) {

@@ -27,7 +27,7 @@ func encryptionProblems(s cluster.NamesState) (problems []cluster.ViewProblem) {
 		if len(without) > 0 {
 			p := missingKeyProblem(id, id == s.Contents.ActiveKey, with, without)
 			if len(with) == 0 && id != s.Contents.ActiveKey && s.Contents.Trash.Objects > 0 {
-				p.First += "; the trash counts too, until it expires or weedd s3 trash s3://BUCKET --empty erases it"
+				p = p.WithFirst(p.First + "; the trash counts too, until it expires or weedd s3 trash s3://BUCKET --empty erases it")
 			}
 			problems = append(problems, p)
 		}

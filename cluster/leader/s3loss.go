@@ -34,21 +34,73 @@ func lostObjectProblems(v *cluster.View) []cluster.ViewProblem {
 	}
 	p := warnProblem(objectsLost, "%s of S3 %s for lack of %s of data, %s in all; weedd s3 check lists them",
 		objects, surelyUnreadable, volume.Count(lost.Blobs, "piece"), cluster.Bytes(lost.Bytes))
-	p = withFirstStep(p, "%s, which repairs those that the backup has; or upload them again, or delete them (for the objects of a backup program, see Lost objects in EMERGENCIES.md); "+
+	p = withFirstStep(p, "%s, which repairs those that the backup has; or upload them again, or delete them (for the objects of a backup program, see Backup programs after a loss in EMERGENCIES.md); "+
 		"a replica gets them from its source by itself; only after that, accept the loss of the rest",
 		v.Backup.RestoreAdvice("s3:// --repair"))
 	if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return len(n.Aside) > 0 }) {
-		p.First = "a copy that was set aside may have their bytes, so keep it, and see what this status says of it; " +
-			"weedd s3 salvage --from takes them from its directory" + cluster.Then + p.First
+		p = withStepBefore(p, "a copy that was set aside may have their bytes, so keep it, and see what this status says of it; "+
+			"weedd s3 salvage --from takes them from its directory")
 	}
 	p = withCutTailSteps(v, p) // records that were cut off the end of a log may have the bytes too
-	return []cluster.ViewProblem{withCommand(withHeadline(p, "objects are lost"), "", acceptLossCommand)}
+	p = withCommand(withHeadline(p, "objects are lost"), "", acceptLossCommand)
+	return []cluster.ViewProblem{p.WithRemedy(cluster.Remedy{Kind: cluster.RepairObjects, Sources: leftoverDirs(v)})}
+}
+
+// withSearchAgain warns, in the advice p for some directories, that they may repair objects whose loss is accepted.
+func withSearchAgain(v *cluster.View, p cluster.ViewProblem, node volume.NodeID, dirs ...string) cluster.ViewProblem {
+	if !v.S3.HasAcceptedLoss() || len(dirs) == 0 {
+		return p
+	}
+	salvage := "weedd s3 salvage"
+	for _, dir := range dirs {
+		salvage += " --from " + volume.ShellQuote(dir)
+	}
+	p = withStepBefore(p, "it may have the data of objects whose loss was accepted; unless you have tried that, run on its host: "+salvage)
+	return p.WithRemedy(cluster.Remedy{Kind: cluster.SearchAgain, Sources: withSources(nil, node, dirs...)})
+}
+
+// asideDirs returns the directories into which a node has moved copies.
+func asideDirs(n cluster.ViewNode) (dirs []string) {
+	for _, aside := range n.Aside {
+		if aside.Moved {
+			dirs = append(dirs, path.Dir(aside.Path))
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(dirs)))
+}
+
+// leftoverDirs returns the directories in cut and aside that may have lost bytes of S3, by node; nil for none.
+func leftoverDirs(v *cluster.View) (dirs map[volume.NodeID][]string) {
+	for _, n := range v.Nodes {
+		own := asideDirs(n)
+		for _, tail := range n.CutTails {
+			if mayRepairObjects(v, tail) {
+				own = append(own, path.Dir(tail.Path))
+			}
+		}
+		if n.Alive && len(own) > 0 {
+			dirs = withSources(dirs, n.ID, own...)
+		}
+	}
+	return dirs
+}
+
+// withSources adds directories on the host of a node to sources, which may be nil.
+func withSources(sources map[volume.NodeID][]string, node volume.NodeID, dirs ...string) map[volume.NodeID][]string {
+	if sources == nil {
+		sources = map[volume.NodeID][]string{}
+	}
+	sources[node] = slices.Compact(slices.Sorted(slices.Values(append(dirs, sources[node]...))))
+	return sources
+}
+
+func mayRepairObjects(v *cluster.View, tail volume.CutTail) bool {
+	return !tail.Lost && tail.Collection == volume.ReservedCollection(v.S3.Store)
 }
 
 // withCutTailSteps puts the steps of cutTailSteps before those of p.
 func withCutTailSteps(v *cluster.View, p cluster.ViewProblem) cluster.ViewProblem {
-	p.First = strings.Join(append(cutTailSteps(v), p.First), cluster.Then)
-	return p
+	return p.WithFirst(strings.Join(append(cutTailSteps(v), p.First), cluster.Then))
 }
 
 // cutTailSteps says how to repair objects from cut tails, with one command for each host. A cut tail is the end of a
@@ -74,7 +126,7 @@ func cutTailDirs(v *cluster.View) (hosts []volume.NodeID, dirs map[volume.NodeID
 	dirs = map[volume.NodeID][]string{}
 	for _, n := range v.Nodes {
 		for _, tail := range n.CutTails {
-			if !n.Alive || tail.Lost || tail.Collection != volume.ReservedCollection(v.S3.Store) {
+			if !n.Alive || !mayRepairObjects(v, tail) {
 				continue
 			}
 			isAnotherHost := dirs[n.ID] == nil && !v.IsOneHost()

@@ -25,6 +25,8 @@ type spaceState struct {
 	prospect     placement.Prospect
 	lackedAt     time.Time // when an upload last found no room
 	lackedSlotAt time.Time // when one was last told to wait for a slot from the trash
+
+	strandedAtGain map[placement.Location]int64 // see strandedInVain
 }
 
 // surveySpace renews the rule for when garbage is due, and then the forecast of what compactions and shards will free.

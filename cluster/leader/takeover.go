@@ -154,17 +154,19 @@ func adviseOnTakeover(
 			"or move the volume's files out of that directory, and restart weedd there")
 	case len(plan.Waits) > 0 && shown.IsOnlyDisks() && shown.AwaitsReports():
 		p = withFirstStep(p, "wait until all disks have reported their volumes, and see the status again")
+		return withCommand(p, "", "weedd takeover")
 	case len(plan.Waits) > 0 && shown.IsOnlyDisks():
 		p = withFirstStep(p, "bring back the missing disks, and see the status again; "+
 			"go on only if they are permanently lost (%s); "+
 			"in the command, the path of a new disk stands for the one that it has replaced", plan.Waits[0])
-		return withCommand(p, "", "weedd takeover --without", lostDisks(shown.Disks))
+		p = withCommand(p, "", "weedd takeover --without", strings.Join(lostDisks(shown.Disks), ","))
+		return p.WithRemedy(cluster.Remedy{Kind: cluster.TakeOverVolumes, Paths: lostDisks(shown.Disks)})
 	case len(plan.Waits) > 0:
 		p = withFirstStep(p, "bring back the missing disks, or name their hosts with --without (%s)", plan.Waits[0])
 	case len(plan.Left) > 0:
 		p = withFirstStep(p, "move the files that cannot be taken over out of the volume directories (%s)", plan.Left[0])
 	}
-	return withCommand(p, "", "weedd takeover")
+	return withCommand(p, "", "weedd takeover").WithRemedy(cluster.Remedy{Kind: cluster.TakeOverVolumes})
 }
 
 // describeLeftCopy says why the first unknown copy on node cannot be taken over. The node must have such a copy, and
@@ -177,16 +179,17 @@ func describeLeftCopy(view placement.View, node volume.NodeID, reasons []string)
 	return fmt.Sprintf("%s on node %s cannot be taken over (%s)", s.Path(), s.Node, why)
 }
 
-// lostDisks returns the argument of --without on a host with disks: those that are faulty, or have replaced another.
-func lostDisks(host *cluster.HostDisks) string {
-	var paths []string
+// lostDisks returns the values of --without on a host with disks: those that are faulty, or have replaced another.
+func lostDisks(host *cluster.HostDisks) (paths []string) {
 	for _, d := range host.Members() {
 		if d.IsFaulty() || d.Replaces != "" {
 			paths = append(paths, d.Path)
 		}
 	}
-	// If there is none, the lost disk was removed and has no path any more. Any name stands for such a disk.
-	return cmp.Or(strings.Join(paths, ","), "removed-disk")
+	if len(paths) == 0 { // the lost disk was removed and has no path any more; any name stands for such a disk
+		return []string{"removed-disk"}
+	}
+	return paths
 }
 
 // checkNumberClash returns an error if a takeover would be unsafe, with what the operator should do. There are two

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,23 +31,47 @@ func (t *term) canTrashGiveWay(c *cluster.S3Contents) bool {
 	return c.Trash.Bytes > 0 && !c.Trash.Held && c.Undeletable == "" && c.AheadSeconds <= 0 && t.compactsByItself()
 }
 
-// hasMuchBlockedGarbage reports whether a disk has plenty of garbage that waits for something other than room, such as
-// a node. More garbage would not help then.
+// hasMuchBlockedGarbage reports whether a disk has plenty of garbage that waits for something other than room or a
+// copy. More garbage would not help then.
 func hasMuchBlockedGarbage(s placement.Shortage) bool {
 	var blocked int64
 	for _, g := range s.Garbage {
-		if g.Lacks == 0 {
+		if g.Lacks == 0 && !g.LacksCopy {
 			blocked += g.Bytes
 		}
 	}
 	return blocked > int64(s.Disk.AllB/16)
 }
 
+// strandedInVain returns by how much the stranded garbage of a full disk has grown since a compaction last gave it room.
+func (s *spaceState) strandedInVain(disk placement.Shortage) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.strandedAtGain == nil {
+		s.strandedAtGain = map[placement.Location]int64{}
+	}
+	at := placement.Location{Node: disk.Node, Dir: disk.Disk.Dir}
+	if compactableBytes(disk) > 0 || disk.Stranded < s.strandedAtGain[at] {
+		s.strandedAtGain[at] = disk.Stranded
+	}
+	return disk.Stranded - s.strandedAtGain[at]
+}
+
+// wouldStrandTrash reports whether more trash might go for nothing, because a holder is down. A volume in shards then
+// frees room only once half of it is garbage, and one in copies not at all. So the trash stops giving way when much has
+// gone in vain, unless ordinary trash and garbage are most of what the disk has. Then a volume is likely to reach that half.
+func wouldStrandTrash(s placement.Shortage, c cluster.S3Contents, inVain int64) bool {
+	const mostKept = 0.4
+	notGarbage := 1 - float64(s.Stranded)/float64(max(s.Stored, 1))
+	keptShare := float64(c.Bytes+c.Trash.BrakedBytes) / float64(max(c.Bytes+c.Trash.Bytes, 1))
+	return s.LacksCopies || inVain > int64(s.Disk.AllB/16) && notGarbage*keptShare > mostKept
+}
+
 // noteLackOfRoom notes that an upload has found no room, unless it can do without the volume. It reports whether the
 // upload lacks only a slot, and should wait for the trash. It runs in the round loop.
 func (t *term) noteLackOfRoom(req GrowRequest, refusal error) (waitsForTrash bool) {
 	isOptional := req.TwoCopies && !req.Insists
-	if !errors.Is(refusal, volume.ErrNoSpace) || isOptional {
+	if !placement.LacksRoom(refusal) || isOptional {
 		return false
 	}
 	waitsForTrash = volume.IsReserved(req.Spec.Collection) && t.canTrashSaveSlots()
@@ -164,7 +187,7 @@ func accidentProblems(trash cluster.S3Trash) (problems []cluster.ViewProblem) {
 		bucket := "s3://" + a.Bucket
 		fate := "the trash keeps its part of them until " + a.KeptUntil.UTC().Format(time.DateOnly) + ", unless uploads need the room"
 		if a.Incomplete {
-			fate = "the trash may no longer have all of them, so restore the rest from a backup"
+			fate = "the trash may no longer have all of them; if a rewind does not bring all back, restore the rest from a backup"
 		}
 		p := warnProblem(massDeletion, "bucket %s has lost most of its older data: since %s, %s has deleted or "+
 			"replaced %d of its %d objects, %s of %s; %s",
@@ -172,7 +195,8 @@ func accidentProblems(trash cluster.S3Trash) (problems []cluster.ViewProblem) {
 			cluster.Bytes(a.LostBytes), cluster.Bytes(a.OfBytes), fate)
 		p = withFirstStep(withHeadline(p, "a bucket has lost most of its data"),
 			"if that was meant, or once you have all back, end this warning with weedd s3 trash %s --empty; "+
-				"if not, stop what has done it, and see what a rewind would bring back; "+
+				`if not, stop what has done it (for a stolen key, follow "A leaked secret" in BUCKETS.md), `+
+				"and see what a rewind would bring back; "+
 				"its time may also be before some harmless changes", bucket)
 		// A time without a fraction would cover its whole second, and so the first deletions.
 		justBefore := a.Began.Add(-time.Nanosecond).UTC().Format("2006-01-02T15:04:05.000000000Z")

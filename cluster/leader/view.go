@@ -438,7 +438,7 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 				out = append(out, about(name+" "+d.Dir, p)...)
 			}
 		}
-		out = append(out, about(name, asideProblems(n, name)...)...)
+		out = append(out, about(name, asideProblems(a.view, n, name)...)...)
 	}
 	return out
 }
@@ -471,7 +471,11 @@ func (a *adviser) absenceProblem(n cluster.ViewNode, name string) (p cluster.Vie
 		if a.absent[n.ID] && !draining && !a.wrongKey.has(n.URL) {
 			p = withGiveUpHint(p, "weedd drain", a.address(n.ID))
 		}
-		return a.adviseOnDownServer(p, n), true
+		p = a.adviseOnDownServer(p, n)
+		if !draining {
+			p = a.withGivingUpNode(p, n.ID, n.URL, cluster.Remedy{Nodes: []volume.NodeID{n.ID}})
+		}
+		return p, true
 	}
 	return p, false
 }
@@ -491,7 +495,10 @@ const asideAdvice = "save what you need with weedd volume export, delete what wa
 // asideProblems reports what is set aside on a node. Files that cannot be used and are still in their
 // directory get a problem each. Folders that were moved aside share one problem, and those known to have files
 // that exist nowhere else share another.
-func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) {
+func asideProblems(v *cluster.View, n cluster.ViewNode, name string) (out []cluster.ViewProblem) {
+	advise := func(p cluster.ViewProblem) cluster.ViewProblem {
+		return withSearchAgain(v, withFirstStep(p, asideAdvice), n.ID, asideDirs(n)...)
+	}
 	movedCount, uniqueCount := 0, 0
 	var last, unique volume.SetAside
 	for _, a := range n.Aside {
@@ -520,16 +527,16 @@ func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) 
 		p := warnProblem(asideUnique,
 			"volume server %s: %d of the directories set aside have files that exist nowhere else; one is %s: %s",
 			name, uniqueCount, unique.Path, unique.Reason)
-		out = append(out, withFirstStep(p, asideAdvice))
+		out = append(out, advise(p))
 	}
 	switch {
 	case movedCount == 1:
 		p := warnProblem(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason)
-		out = append(out, withFirstStep(p, asideAdvice))
+		out = append(out, advise(p))
 	case movedCount > 1:
 		p := warnProblem(asideKept, "volume server %s: %d directories are set aside and not served; one is %s: %s",
 			name, movedCount, last.Path, last.Reason)
-		out = append(out, withFirstStep(p, asideAdvice))
+		out = append(out, advise(p))
 	}
 	return out
 }
@@ -540,6 +547,7 @@ func (a *adviser) masterProblems(usedVersion uint8, leaderIsNew bool) (out []clu
 	for _, m := range a.view.Masters {
 		name, first := cmp.Or(m.Address, string(m.ID)), len(out)
 		hasItsAddress := func(o cluster.ViewMaster) bool { return o.Alive && o.Internal == m.Address }
+		removal := cluster.Remedy{Masters: []volume.NodeID{cmp.Or(m.ID, volume.NodeID(m.RaftID))}}
 		switch {
 		case isOnFaultyDisk(a.view, m.ID):
 		case m.ID == "" && leaderIsNew:
@@ -550,20 +558,23 @@ func (a *adviser) masterProblems(usedVersion uint8, leaderIsNew bool) (out []clu
 		case m.ID == "" && slices.ContainsFunc(a.view.Masters, hasItsAddress):
 			p := errorProblem(masterDown,
 				"the master that had the address %s is down; another master has that address now", name)
-			out = append(out, withFirstStep(p, "start weedd on each master's host where it does not run; "+
-				"if that master is permanently lost, run weedd master remove %s", m.RaftID))
+			p = withFirstStep(p, "start weedd on each master's host where it does not run; "+
+				"if that master is permanently lost, run weedd master remove %s", m.RaftID)
+			out = append(out, a.withGivingUpNode(p, m.ID, m.Address, removal))
 		case !m.Alive && isDrained(a.view, m.ID) && isOneMasterTooMany(a.view):
 			p := errorProblem(masterDown, "master %s is down, and its host was drained; "+
 				"it still counts, as after a replaced host has started again", name)
 			p = withFirstStep(p, "if that host is to stay, start it; if not, see that weedd never starts there again, and remove it")
-			out = append(out, withCommand(p, "", "weedd master remove", a.masterArgument(m)))
+			p = withCommand(p, "", "weedd master remove", a.masterArgument(m))
+			out = append(out, a.withGivingUpNode(p, m.ID, m.Address, removal))
 		case !m.Alive:
 			p := errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
 			p.Planned = m.Stopped
 			if a.absent[m.ID] && !a.wrongKey.has(m.Address) {
 				p = withGiveUpHint(p, "weedd master remove", a.masterArgument(m))
 			}
-			out = append(out, a.adviseOnDownHost(p, m.ID, m.Name, m.Address))
+			p = a.adviseOnDownHost(p, m.ID, m.Name, m.Address)
+			out = append(out, a.withGivingUpNode(p, m.ID, m.Address, removal))
 		case m.Version < usedVersion && m.Version > 0: // 0 means that its version is not known
 			out = append(out, errorProblem(masterOld, "master %s cannot follow: it has protocol version %d, "+
 				"but the masters already use version %d; upgrade it", name, m.Version, usedVersion))

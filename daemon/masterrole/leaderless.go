@@ -47,11 +47,10 @@ func (s *seenNodes) all() (nodes []cluster.Node) {
 func (m *Role) viewWithoutLeader() cluster.View {
 	v := cluster.View{ClusterID: m.clusterID(), Nodes: m.knownServers(), S3: m.viewS3(), Disks: m.viewDisks(), Floating: cluster.FloatingAddresses(m.mesh.Members())}
 	v.Masters, v.Term = m.viewMasters()
-	if !m.group.HasState() {
-		for _, n := range m.mesh.Members() {
-			if n.Roles&cluster.RoleMaster != 0 {
-				v.Masters = append(v.Masters, cluster.ViewMaster{ID: n.ID, Name: n.Name, Address: n.MasterHTTP, Alive: n.Alive, Version: n.Version})
-			}
+	for _, n := range m.mesh.Members() { // a master without a seat may be a lost one's successor
+		hasSeat := slices.ContainsFunc(v.Masters, func(seated cluster.ViewMaster) bool { return seated.ID == n.ID && seated.Alive })
+		if n.Roles&cluster.RoleMaster != 0 && (!m.group.HasState() || n.Alive && !hasSeat) {
+			v.Masters = append(v.Masters, cluster.ViewMaster{ID: n.ID, Name: n.Name, Address: n.MasterHTTP, Alive: n.Alive, Version: n.Version})
 		}
 	}
 	slices.SortFunc(v.Masters, func(a, b cluster.ViewMaster) int { return cmp.Compare(a.Address, b.Address) })
@@ -73,15 +72,17 @@ func (m *Role) viewWithoutLeader() cluster.View {
 		v.Problems = blankDiskProblems(v)
 	case len(lost) > 0:
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, On: hostOf(self.MasterHTTP), Command: "weedd takeover",
-			What:  fmt.Sprintf("no master leads: nodes belong to cluster %s, and this master does not have its state", strings.Join(lost, " and ")),
-			First: "make sure that no master of that cluster has its data directory any more; if one has, start it instead"}}
+			What:   fmt.Sprintf("no master leads: nodes belong to cluster %s, and this master does not have its state", strings.Join(lost, " and ")),
+			First:  "make sure that no master of that cluster has its data directory any more; if one has, start it instead",
+			Remedy: &cluster.Remedy{Kind: cluster.TakeOverVolumes}}}
 	case !m.group.HasState():
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.Reasons(), "; ")}}
 		v.Problems = append(v.Disks.FaultProblems(), v.Problems...)
 	case v.IsOnlyDisks():
 		v.Problems = diskQuorumProblems(v)
 	default:
-		v.Problems = quorumProblems(v, self.MasterHTTP, m.mesh.WrongKeyHosts())
+		recovery := cluster.Remedy{Kind: cluster.RecoverMasters, On: m.self, Recency: m.recency(v.S3)}
+		v.Problems = quorumProblems(v, self.MasterHTTP, m.mesh.WrongKeyHosts(), recovery)
 	}
 	for i, p := range v.Problems {
 		v.Problems[i].What = v.DiskWording().Replace(p.What)
@@ -89,6 +90,19 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	}
 	v.NameData(m.dataToName())
 	return v
+}
+
+// recency returns cluster.Remedy.Recency. The metadata of S3 counts first, since the volume servers can make up for an
+// old catalog. It counts only while it has no leader: the survivors agree because none of these numbers changes.
+func (m *Role) recency(s3 *cluster.ViewS3) []uint64 {
+	var own cluster.NamesMember
+	if s3 != nil && s3.Leader == "" {
+		if i := slices.IndexFunc(s3.Members, func(member cluster.NamesMember) bool { return member.ID == m.self }); i >= 0 {
+			own = s3.Members[i]
+		}
+	}
+	catalog := m.group.LastPosition()
+	return []uint64{own.LogTerm, own.LogIndex, catalog.Term, catalog.Index}
 }
 
 // dataToName returns the argument of cluster.View.NameData. The advice for a host with disks names a disk instead.
@@ -129,8 +143,8 @@ func (m *Role) knownServers() (servers []cluster.ViewNode) {
 }
 
 // quorumProblems says why the masters of v elect nobody, and what the operator of the master at
-// the address self can do. wrongKeyHosts have another cluster key than that master.
-func quorumProblems(v cluster.View, self string, wrongKeyHosts []string) []cluster.ViewProblem {
+// the address self can do. wrongKeyHosts have another cluster key than that master. recovery is the remedy if only that helps.
+func quorumProblems(v cluster.View, self string, wrongKeyHosts []string, recovery cluster.Remedy) []cluster.ViewProblem {
 	var down []cluster.ViewProblem
 	voters, refused := 0, 0
 	for _, m := range v.Masters {
@@ -178,11 +192,13 @@ func quorumProblems(v cluster.View, self string, wrongKeyHosts []string) []clust
 		shared := slices.ContainsFunc(v.Nodes, func(o cluster.ViewNode) bool { return o.ID != n.ID && o.URL == n.URL })
 		switch {
 		case n.Alive:
+			continue
 		case n.URL == "" || shared:
 			without = append(without, string(n.ID))
 		default:
 			without = append(without, n.URL)
 		}
+		recovery.Nodes = append(recovery.Nodes, n.ID)
 	}
 	slices.Sort(without)
 	if len(without) > 0 {
@@ -192,7 +208,7 @@ func quorumProblems(v cluster.View, self string, wrongKeyHosts []string) []clust
 		}
 		p.Command += " --without " + list
 	}
-	return append(down, p)
+	return append(down, p.WithRemedy(recovery))
 }
 
 func hostOf(address string) string {

@@ -21,7 +21,7 @@ func TestNoRecoveryIsAdvisedWhileMastersRunWithAnotherKey(t *testing.T) {
 		{[]string{"b"}, "the same cluster key", "weedd recover"},
 		{[]string{"b", "c"}, "c:9333 is refused", "systemctl start"},
 	} {
-		if text := fmt.Sprint(quorumProblems(v, "a:9333", tc.wrongKeyHosts)); !strings.Contains(text, tc.says) || strings.Contains(text, tc.omits) {
+		if text := fmt.Sprint(quorumProblems(v, "a:9333", tc.wrongKeyHosts, cluster.Remedy{})); !strings.Contains(text, tc.says) || strings.Contains(text, tc.omits) {
 			t.Errorf("with another key on %v: %s", tc.wrongKeyHosts, text)
 		}
 	}

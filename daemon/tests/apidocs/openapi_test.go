@@ -374,7 +374,11 @@ func fill(v reflect.Value, depth int) {
 		fill(v.Index(0), depth)
 	case kind == reflect.Map:
 		v.Set(reflect.MakeMap(v.Type()))
-		v.SetMapIndex(reflect.Zero(v.Type().Key()), reflect.Zero(v.Type().Elem()))
+		element := reflect.New(v.Type().Elem()).Elem()
+		if element.Kind() == reflect.Slice {
+			fill(element, depth)
+		}
+		v.SetMapIndex(reflect.Zero(v.Type().Key()), element)
 	case kind == reflect.String:
 		v.SetString("x")
 	case kind == reflect.Bool:

@@ -80,9 +80,12 @@ func PlanRecovery(cfg config.Config, have *catalog.Metadata, empty bool) (*Recov
 	case have != nil && !have.Opened:
 		return nil, nil // the store was never opened, so the leader simply founds another
 	}
-	return nil, fmt.Errorf("this master has no readable metadata of S3 in %s; run weedd recover on a master that has it, "+
-		"or add --empty-names if none has: all buckets, objects and keys are then lost", r.dirs.root)
+	return nil, fmt.Errorf("%w in %s; run weedd recover on a master that has it, "+
+		"or add --empty-names if none has: all buckets, objects and keys are then lost", ErrNoMetadata, r.dirs.root)
 }
+
+// ErrNoMetadata refuses the recovery of a master that has nothing to continue with.
+var ErrNoMetadata = errors.New("this master has no readable metadata of S3")
 
 // chooseSource picks, among the directories of a store, the usable one that keeps the most entries. That need
 // not be the newest: a master that was still catching up after an earlier recovery has more in the older one.

@@ -48,6 +48,8 @@ func (r *Role) state(ctx context.Context) (_ cluster.NamesState, needsOperator b
 		needsOperator = obstacle != "" && allRun(masters)
 	case s.Leader == "" && !mastersLed: // recovering the metadata alone would not help
 		s.WaitsFor = "neither the cluster nor the metadata has a leader: a majority of the masters must run"
+	case s.Leader == "":
+		s.Remedy = remedyOf(have, reports)
 	}
 	return s, needsOperator || s.Phase == cluster.NamesLost
 }
@@ -80,6 +82,7 @@ func describe(have catalog.Metadata, reports []report, currentIndex uint64) clus
 		}
 		m.KeyFileTrouble, m.FailingIssuer = r.KeyFileTrouble, r.failingIssuer()
 		m.SetsTrash, m.TrashSeconds = r.SetsTrash, r.TrashSeconds
+		m.LogTerm, m.LogIndex = r.Logged.Term, r.Logged.Index
 		id := metadataID(r.node, have.Founding)
 		if r.runs(have) {
 			id = r.RaftID
@@ -120,25 +123,57 @@ func phaseOf(have catalog.Metadata, reports []report, led bool) (cluster.NamesPh
 		return cluster.NamesOpen, "the metadata has no leader, and no running master has it; start the masters that are down; " +
 			"if those are permanently lost, " + lostAdvice(reports)
 	case !led:
-		return cluster.NamesOpen, "the metadata has no leader; a majority of the masters that keep it must run; " + recoverAdvice(mostAdvanced(have, reports))
+		return cluster.NamesOpen, "the metadata has no leader; a majority of the masters that keep it must run; " + recoverAdvice(bestToRecover(have, reports))
 	case !have.IsOpen():
 		return cluster.NamesRecovering, "the metadata is ready once its recovery is recorded"
 	}
 	return cluster.NamesOpen, ""
 }
 
-// lostAdvice says what to do when no master has intact metadata.
-func lostAdvice(reports []report) string {
-	var best report
+// remedyOf returns the recovery that phaseOf advises for opened metadata without a leader; nil if it names no master
+// although one may have the metadata.
+func remedyOf(have catalog.Metadata, reports []report) *cluster.Remedy {
+	if best := bestToRecover(have, reports); best.answered {
+		return &cluster.Remedy{Kind: cluster.RecoverMetadata, On: best.node.ID}
+	}
+	if slices.ContainsFunc(reports, func(r report) bool { return r.answered && (!r.runs(have) || r.HasMetadata) }) {
+		return nil
+	}
+	if best, found := bestRemains(reports); found {
+		return &cluster.Remedy{Kind: cluster.RecoverMetadata, On: best.node.ID}
+	}
+	return &cluster.Remedy{Kind: cluster.EmptyMetadata}
+}
+
+// bestToRecover is mostAdvanced, unless that master has applied nothing while another has metadata that it has stopped
+// keeping. The founder is such a master after a rollback, and weedd recover would refuse it.
+func bestToRecover(have catalog.Metadata, reports []report) report {
+	best := mostAdvanced(have, reports)
+	if stopped, found := bestRemains(reports); found && best.answered && best.Applied == 0 && stopped.kept() > 0 {
+		return stopped
+	}
+	return best
+}
+
+// bestRemains returns the report of the master to recover when none has intact metadata.
+func bestRemains(reports []report) (best report, found bool) {
 	for _, r := range reports {
 		if r.HalfRecovered {
-			return "a recovery of the metadata was interrupted; to finish it, stop " + r.node.MasterHTTP + ", and run weedd recover --names --yes there"
+			return r, true
 		}
 		if r.mayRecover() && (best.Error == "" || r.kept() > best.kept()) {
 			best = r
 		}
 	}
-	if best.Error != "" {
+	return best, best.Error != ""
+}
+
+// lostAdvice says what to do when no master has intact metadata.
+func lostAdvice(reports []report) string {
+	switch best, found := bestRemains(reports); {
+	case best.HalfRecovered:
+		return "a recovery of the metadata was interrupted; to finish it, stop " + best.node.MasterHTTP + ", and run weedd recover --names --yes there"
+	case found:
 		return "no master has intact metadata; to continue with what can be read, stop " + best.node.MasterHTTP + ", and run weedd recover --names --yes there; " +
 			"without --yes it only says how much it would drop"
 	}
