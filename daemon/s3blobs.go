@@ -77,7 +77,7 @@ func (d *Daemon) reservedVolumes(storeID string) collector.Volumes { return d.co
 func (d *Daemon) collectionOf(storeID string) collector.Collection {
 	seat, remote := masterrole.SeatOf(d.master.Role), volumepeer.NewClient(d.pool, d.bypasses, 0)
 	return collector.Collection{
-		Name: volume.ReservedCollection(storeID), Master: d.master.Master(), Node: d.master.blobs.node,
+		Name: volume.ReservedCollection(storeID), Master: d.master.Master(), Node: d.master.blobs.node, IsAlive: peers{d.mesh}.Alive,
 		Catalog: func() *catalog.Catalog {
 			cat, _ := seat.Catalog()
 			return cat

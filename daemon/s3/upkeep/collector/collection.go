@@ -29,6 +29,7 @@ type Collection struct {
 	Master  Master
 	Catalog func() *catalog.Catalog // of this master
 	Node    func(volume.NodeID) blobpeer.Node
+	IsAlive func(volume.NodeID) bool
 	// DeleteAt deletes files if the primary of their volume is on that node.
 	DeleteAt func(ctx context.Context, node volume.Node, d volume.Deletions) ([]volume.Deleted, error)
 }
@@ -40,19 +41,27 @@ const callTimeout = 10 * time.Second
 // Ceiling implements Volumes.
 func (c Collection) Ceiling() volume.Key { return c.Catalog().Ceiling() }
 
-// LacksOpenVolume implements Volumes. It reports whether the collection has volumes, but none that is open or about
-// to be. It begins with the newest, which are most likely open.
+// LacksOpenVolume implements Volumes. It reports whether the collection has volumes, but none that takes
+// uploads. It begins with the newest, which are most likely open.
 func (c Collection) LacksOpenVolume() (lacks bool) {
 	for _, e := range slices.Backward(c.Catalog().Volumes()) {
 		if e.Spec.Collection != c.Name {
 			continue
 		}
-		if e.State == volume.StateOpen || e.State == volume.StateNew {
+		if c.takesUploads(e) {
 			return false
 		}
 		lacks = true
 	}
 	return lacks
+}
+
+// takesUploads reports whether e is open, or about to be. One that is down to a single copy does not count, since
+// uploads may insist on a second. Nor does one with a holder that is down: it stays open, but gets no new files.
+func (c Collection) takesUploads(e *volume.Entry) bool {
+	hasCopies := len(e.InSync) >= min(e.Spec.Placement.Copies(), 2)
+	isDown := func(h volume.Holder) bool { return !c.IsAlive(h.Node) }
+	return e.State == volume.StateNew || e.State == volume.StateOpen && hasCopies && !slices.ContainsFunc(e.InSync, isDown)
 }
 
 // List implements Volumes.

@@ -44,7 +44,7 @@ type Volumes interface {
 	OutOfReach(ctx context.Context) (string, error)
 	// Space describes the disks of the cluster. It is zero while they are not known.
 	Space(ctx context.Context) Space
-	// LacksOpenVolume reports whether there are volumes, and none is open or being created. It asks no
+	// LacksOpenVolume reports whether there are volumes, and none takes uploads or is being created. It asks no
 	// other node.
 	LacksOpenVolume() bool
 }

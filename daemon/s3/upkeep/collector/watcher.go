@@ -31,11 +31,16 @@ const (
 	quietPause  = 10 * time.Second
 	busyPause   = 2 * time.Second
 	settlePause = 250 * time.Millisecond
+	// latePause is how long after a doubt the open volumes are checked again. An upload that was under way during a
+	// loss gets the rows for its lost blobs only afterwards.
+	latePause = 15 * time.Second
 	// floorPause is how often it reads the floor while no object lacks a blob.
 	floorPause = time.Hour
 	// recountRest is how many times longer than its check a volume rests before writes to the metadata
 	// have it checked again.
 	recountRest = 10
+	// acceptedRest is the least rest of a volume that lacks only blobs whose loss is accepted. It may lack them for good.
+	acceptedRest = 10 * time.Minute
 	// maxOwners is up to how many lost blobs their objects are counted too. Each takes memory.
 	maxOwners = 100_000
 )
@@ -88,6 +93,7 @@ type tally struct {
 	found     map[volume.ID]*finding // for each volume that has rows
 	listed    bool                   // found has the stamps that go with doubt
 	doubt     string
+	lateAt    time.Time // when the open volumes are due again; zero once they have been
 	summary   metadata.Summary
 	summaryAt time.Time
 	loss      cluster.S3Loss
@@ -98,6 +104,7 @@ type finding struct {
 	stamp     stamp
 	due       bool // it must be checked again
 	lost      Amount
+	accepted  int64    // blobs
 	owners    []uint64 // for each lost blob, a hash of its object's name
 	index     uint64   // of the metadata before the check
 	restUntil time.Time
@@ -121,15 +128,19 @@ func (t *tally) update(ctx context.Context) error {
 		return fmt.Errorf("ask the leading master: %w", err)
 	}
 	if doubt != t.doubt { // this token changes whenever volumes may have lost blobs
-		t.doubt, t.listed = doubt, false
+		t.doubt, t.listed, t.lateAt = doubt, false, time.Now().Add(latePause)
 	}
 	if err := t.readSummary(ctx); err != nil {
 		return err
 	}
-	if !t.listed {
-		if err := t.list(ctx, damaged); err != nil {
+	isLate := !t.lateAt.IsZero() && time.Now().After(t.lateAt)
+	if !t.listed || isLate {
+		if err := t.list(ctx, damaged, isLate); err != nil {
 			return err
 		}
+	}
+	if isLate {
+		t.lateAt = time.Time{}
 	}
 	var failed error
 	for _, id := range slices.Sorted(maps.Keys(t.found)) {
@@ -159,10 +170,10 @@ func (t *tally) countObjects() int {
 }
 
 // readSummary reads the summary of the metadata, but only once in each floorPause while nothing is lost,
-// not even trash, or in doubt. When the floor has risen, it makes all volumes due: an upload that was under way during
-// a loss gets the rows for its lost blobs only afterwards.
+// not even trash, or in doubt. When the floor has risen, it makes all volumes due, for the uploads that took longer
+// than latePause.
 func (t *tally) readSummary(ctx context.Context) error {
-	if t.listed && t.loss.Blobs == 0 && !t.lacksTrash() && time.Since(t.summaryAt) < floorPause {
+	if t.listed && t.loss.Blobs+t.loss.Accepted == 0 && !t.lacksTrash() && time.Since(t.summaryAt) < floorPause {
 		return nil
 	}
 	summary, err := t.store.summary(ctx)
@@ -190,8 +201,8 @@ func (t *tally) lacksTrash() bool {
 
 // list finds the volumes that have rows of blobs, by reading one row of each. It makes a volume due for a check if it
 // is new, if its epoch or its damage has changed, or if it has only one copy, since that can lose writes without a
-// new epoch.
-func (t *tally) list(ctx context.Context, damaged map[volume.FileID]bool) error {
+// new epoch. That last reason counts once for each doubt. With isLate, the open volumes are due too.
+func (t *tally) list(ctx context.Context, damaged map[volume.FileID]bool, isLate bool) error {
 	entries, err := t.volumes.Entries(ctx)
 	if err != nil {
 		return fmt.Errorf("list the volumes: %w", err)
@@ -210,9 +221,11 @@ func (t *tally) list(ctx context.Context, damaged map[volume.FileID]bool) error 
 		}
 		id := rows[0].Blob.ID.Volume
 		now := stamp{epoch: entries[id].Epoch, damage: damage[id]}
+		hasOneCopy, isOpen := len(entries[id].InSync) == 1, entries[id].State == volume.StateOpen
+		mayHaveLost := hasOneCopy && !t.listed || isOpen && isLate
 		if f := t.found[id]; f == nil {
 			t.found[id] = &finding{stamp: now, due: true}
-		} else if f.stamp != now || len(entries[id].InSync) == 1 {
+		} else if f.stamp != now || mayHaveLost {
 			f.stamp, f.due = now, true
 		}
 		next = id + 1
@@ -227,7 +240,7 @@ func (t *tally) list(ctx context.Context, damaged map[volume.FileID]bool) error 
 func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.FileID]bool) error {
 	f, began := t.found[id], time.Now()
 	metadataChanged := f.index != t.summary.Index
-	mayBeMended := f.lost.Blobs > 0 && metadataChanged
+	mayBeMended := f.lost.Blobs+f.accepted > 0 && metadataChanged
 	mayHaveReturned := f.lacksTrash && f.returns != t.summary.Trash.Returns
 	mayBeReleased := f.lacksTrash && t.summary.Trash.Usage.Objects < f.trashed
 	mayHaveChanged := (mayBeMended || mayHaveReturned || mayBeReleased) && !began.Before(f.restUntil)
@@ -247,15 +260,20 @@ func (t *tally) check(ctx context.Context, id volume.ID, damaged map[volume.File
 		}
 		w.step.Missing = nil // the list could have millions
 	}
-	lost := w.step.Counts.Missing
+	lost, accepted := w.step.Counts.Missing, w.step.Counts.Accepted.Blobs
 	if lost != f.lost {
 		t.loss.Objects = 0 // until update has counted them again
 	}
 	t.loss.Blobs += lost.Blobs - f.lost.Blobs
 	t.loss.Bytes += lost.Bytes - f.lost.Bytes
+	t.loss.Accepted += accepted - f.accepted
 	t.publish(new(t.loss))
 	// The volume rests for a multiple of the time that its check took, so that frequent writes cause little work.
-	*f = finding{stamp: f.stamp, lost: lost, owners: owners, index: t.summary.Index, restUntil: time.Now().Add(recountRest * time.Since(began))}
+	rest := recountRest * time.Since(began)
+	if accepted > 0 && lost.Blobs+w.step.Counts.MissingTrash.Blobs == 0 {
+		rest = max(rest, acceptedRest)
+	}
+	*f = finding{stamp: f.stamp, lost: lost, accepted: accepted, owners: owners, index: t.summary.Index, restUntil: time.Now().Add(rest)}
 	f.lacksTrash, f.returns = w.step.Counts.MissingTrash.Blobs > 0, t.summary.Trash.Returns
 	f.trashed = t.summary.Trash.Usage.Objects
 	return nil

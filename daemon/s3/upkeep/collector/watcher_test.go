@@ -25,6 +25,7 @@ type watchLab struct {
 	epochs   map[volume.ID]volume.Epoch
 	decided  cluster.Signal
 	listings atomic.Int64
+	accepted int64 // the blobs that expectLost expects as such
 }
 
 func (w *watchLab) Doubt(ctx context.Context) (doubt string, damaged map[volume.FileID]bool, _ error) {
@@ -36,7 +37,7 @@ func (w *watchLab) Entries(context.Context) (map[volume.ID]volume.Entry, error) 
 	entries := map[volume.ID]volume.Entry{}
 	w.change(func() {
 		for id := range w.files {
-			entries[id] = volume.Entry{Epoch: 1 + w.epochs[id]}
+			entries[id] = volume.Entry{Epoch: 1 + w.epochs[id], State: volume.StateOpen}
 		}
 	})
 	return entries, nil
@@ -64,7 +65,7 @@ func (w *watchLab) decide(change func()) {
 func (w *watchLab) expectLost(within time.Duration, objects int, blobs int64, when string) {
 	w.t.Helper()
 	w.pass(within)
-	want := cluster.S3Loss{Objects: objects, Blobs: blobs, Bytes: blobs * blobSize, InTrash: w.lacksTrash, Known: true, Checked: w.doubt}
+	want := cluster.S3Loss{Objects: objects, Blobs: blobs, Bytes: blobs * blobSize, Accepted: w.accepted, InTrash: w.lacksTrash, Known: true, Checked: w.doubt}
 	if got := *w.watcher.Loss(); got != want {
 		w.t.Fatalf("%s: %+v, want %+v", when, got, want)
 	}
@@ -94,7 +95,11 @@ func TestTheWatcherFollowsEachKindOfLossAndItsEnd(t *testing.T) {
 		})
 		w.expectLost(time.Second, 2, 2, "after promote")
 		l.walk(collector.Accepting)
+		w.accepted = 2
 		w.expectLost(3*time.Second, 0, 0, "after the loss was accepted")
+		l.remove("promoted")
+		w.accepted = 1
+		w.expectLost(11*time.Minute, 0, 0, "after the deletion of such an object")
 
 		w.decide(func() { w.damaged = map[volume.FileID]bool{{Volume: 4, Key: damaged[0].ID.Key}: true} })
 		w.expectLost(time.Second, 1, 1, "with damage")
@@ -132,7 +137,7 @@ func TestTheWatcherOfAnIdleStoreScansAndWritesNothing(t *testing.T) {
 		l.put("object", l.store(1, 2))
 		delete(l.volumes.files, 2)
 		w := startWatching(l)
-		w.expectLost(0, 1, 1, "at first")
+		w.expectLost(time.Minute, 1, 1, "at first")
 		w.listings.Store(0)
 		w.decided.Raise()
 		w.expectLost(2*time.Hour, 1, 1, "later")
@@ -142,12 +147,25 @@ func TestTheWatcherOfAnIdleStoreScansAndWritesNothing(t *testing.T) {
 	})
 }
 
+func TestALostBlobThatGetsItsRowSoonAfterTheCheckIsFoundSoon(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.put("early", l.store(1))
+		underWay := l.store(1)
+		w := startWatching(l)
+		w.expectLost(time.Minute, 0, 0, "at first")
+		w.decide(func() { delete(w.files[1], underWay[0].ID.Key); w.epochs[1]++ })
+		w.expectLost(time.Second, 0, 0, "after the loss")
+		l.put("late", underWay)
+		w.expectLost(30*time.Second, 1, 1, "after the upload")
+	})
+}
+
 func TestALostBlobThatGetsItsRowLaterIsFoundWhenTheFloorRises(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		underWay := l.store(1)
 		delete(l.volumes.files, 1)
 		w := startWatching(l)
-		w.expectLost(0, 0, 0, "at first")
+		w.expectLost(time.Minute, 0, 0, "at first")
 		l.put("late", underWay)
 		for range 2 {
 			l.must(metadata.Command{NoteCeiling: &metadata.NoteCeiling{Ceiling: 2}})
