@@ -302,6 +302,17 @@ func TestAnObjectInPartsComesBackWithItsETagAndChecksum(t *testing.T) {
 	})
 }
 
+func TestARewindTellsTheConsoleThatTheBucketIsPublic(t *testing.T) {
+	inRewindLab(t, func(t *testing.T, l *rewindLab) {
+		l.update(metadata.UpdateBucket{ACL: new(rights.PublicRead)})
+		var step struct{ PublicBy string }
+		l.ann.send("GET /bucket?weedd-rewind&at="+url.QueryEscape(mark()), "").decode(&step)
+		if step.PublicBy != "acl" {
+			t.Errorf("the bucket is public by %q", step.PublicBy)
+		}
+	})
+}
+
 func TestARewindHasOnlyItsCallersRights(t *testing.T) {
 	inRewindLab(t, func(t *testing.T, l *rewindLab) {
 		for _, key := range []string{"free", "unreadable", "unwritable"} {

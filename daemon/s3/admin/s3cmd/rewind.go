@@ -43,7 +43,10 @@ A rewind prints the command that undoes it. If it is interrupted, run it again; 
 run has then printed the command that undoes both.
 
 An object that has no version that old is listed separately and left alone, because its
-old version may have expired. --remove-newer deletes these objects too.` + adminHelp,
+old version may have expired. --remove-newer deletes these objects too.
+
+A rewind does not take back what weedd restore has added, since those objects keep their
+old dates. Nor does it change a bucket's policy or ACL; it warns if they are public.` + adminHelp,
 		Example: `  weedd s3 rewind s3://photos/2026/ --at 2h
   weedd s3 rewind s3://photos --at "2026-01-31 14:30" --remove-newer --apply
   weedd s3 rewind s3://photos/cat.jpg --at 2026-01-31T14:30:00+01:00 --apply`,
@@ -51,7 +54,7 @@ old version may have expired. --remove-newer deletes these objects too.` + admin
 	}
 	o.addFlags(cmd)
 	f := cmd.Flags()
-	f.StringVar(&o.at, "at", "", "the `time` to return to, in local time unless it has a zone; a date means its end, and 2h means two hours ago")
+	f.StringVar(&o.at, "at", "", "the `time` to return to, in local time unless it has a zone; a date or a minute means its end, and 2h means two hours ago")
 	f.BoolVar(&o.apply, "apply", false, "make the changes")
 	f.BoolVar(&o.removeNewer, "remove-newer", false, "also delete the objects that have no version that old")
 	f.StringVar(&o.since, "unchanged-since", "", "skip objects that were written after this `time`; a run without --apply prints the value to use")
@@ -69,13 +72,15 @@ type rewindResult struct {
 	Bytes     int64                                `json:"bytes"`                // that are copied
 	FromTrash int64                                `json:"from_trash,omitempty"` // the bytes that come back without a copy
 	Trash     *objects.RewindTrash                 `json:"trash,omitempty"`
-	Apply     string                               `json:"apply,omitempty"` // the command that carries out a preview
-	Undo      string                               `json:"undo,omitempty"`  // the command that undoes the changes
+	PublicBy  string                               `json:"public_by,omitempty"` // policy or acl
+	Apply     string                               `json:"apply,omitempty"`     // the command that carries out a preview
+	Undo      string                               `json:"undo,omitempty"`      // the command that undoes the changes
 
 	first  objects.RewindStep
 	room   s3import.Room // of the store, for the copies
 	writes int
 
+	bucket           string
 	isOfBucket       bool // and not of a prefix or an object
 	undoKeepsUploads bool // that come after the rewind
 
@@ -215,7 +220,7 @@ func (o *rewindOptions) commandLine(cmd *cobra.Command, ask objects.Rewind) stri
 // walk has the masters take all steps, and adds them up. versions is how many they will examine; 0 if that is not known.
 func (o *rewindOptions) walk(cmd *cobra.Command, c *admin.Cluster, ask objects.Rewind, what string, versions int64) (*rewindResult, error) {
 	result := &rewindResult{URL: backup.URL(ask.Bucket, ask.Prefix), At: ask.At, Applied: ask.Apply, Actions: map[objects.RewindAction]rewoundKeys{}}
-	result.isOfBucket = ask.Prefix == ""
+	result.bucket, result.isOfBucket = ask.Bucket, ask.Prefix == ""
 	progress, shown := command.NewProgress(cmd.ErrOrStderr(), what, 100, false), int64(0)
 	defer progress.Done()
 	for more := true; more; more = ask.After != "" {
@@ -224,7 +229,7 @@ func (o *rewindOptions) walk(cmd *cobra.Command, c *admin.Cluster, ask objects.R
 			return nil, err
 		}
 		if ask.After == "" {
-			result.first, result.Trash = step, step.Trash
+			result.first, result.Trash, result.PublicBy = step, step.Trash, step.PublicBy
 		}
 		result.add(step, o.limit)
 		ask.HasGaps = result.Trash != nil && result.hasGaps() // an older master has no trash, and may refuse the field
@@ -332,6 +337,7 @@ func (r *rewindResult) text() string {
 		}
 	}
 	r.writeNotesOnTrash(&b)
+	r.warnIfPublic(&b)
 	what := fmt.Sprintf("%s as of %s", command.EscapeLine(r.URL), r.At.Format(time.RFC3339Nano))
 	switch keys, bytes := volume.Count(r.writes, "key"), command.FormatBytes(r.Bytes); {
 	case r.Applied:
@@ -373,18 +379,31 @@ func (r *rewindResult) writeNotesOnTrash(b *strings.Builder) {
 	if trash.NoBucket {
 		fmt.Fprintln(b, "the bucket was deleted; its settings do not come back, and its objects return private; if its owner's key was stolen, give the new one another owner")
 	} else if r.fromEarlierBucket {
-		fmt.Fprintf(b, "these objects are from a deleted bucket of the same name; the present one %s\n", describeAccess(trash))
+		fmt.Fprintf(b, "these objects are from a deleted bucket of the same name; the present one %s\n", r.describeAccess())
 	}
 }
 
-// describeAccess says who gets what a rewind brings into a bucket.
-func describeAccess(t *objects.RewindTrash) string {
-	owner := "has no owner"
-	if t.Owner != "" {
-		owner = "belongs to key " + t.Owner
+// warnIfPublic says that objects come back into a public bucket. Whoever has deleted them may have opened it.
+func (r *rewindResult) warnIfPublic(b *strings.Builder) {
+	if r.PublicBy == "" || r.Actions[objects.Replace].Count+r.Actions[objects.Undelete].Count == 0 {
+		return
 	}
-	if t.PublicBy != "" {
-		return owner + ", and is PUBLIC by its " + t.PublicBy
+	closing := "weedd s3 bucket set " + r.bucket + " --acl private"
+	if r.PublicBy == "policy" {
+		closing = "aws s3api delete-bucket-policy --bucket " + r.bucket
+	}
+	fmt.Fprintf(b, "WARNING: the bucket is PUBLIC by its %s, so anybody may have access to what comes back; a rewind does not change that\n", r.PublicBy)
+	fmt.Fprintf(b, "if that is not meant, close it with %s; if a key was stolen, follow \"A leaked secret\" in BUCKETS.md\n", closing)
+}
+
+// describeAccess says who gets what a rewind brings into a bucket.
+func (r *rewindResult) describeAccess() string {
+	owner := "has no owner"
+	if r.Trash.Owner != "" {
+		owner = "belongs to key " + r.Trash.Owner
+	}
+	if r.PublicBy != "" {
+		return owner + ", and is PUBLIC by its " + r.PublicBy
 	}
 	return owner + ", and is not public"
 }

@@ -140,10 +140,14 @@ func (o *trashOptions) run(cmd *cobra.Command, url string) error {
 		if err != nil {
 			return fmt.Errorf("%w\na part may be erased already; repeat the command", err)
 		}
+		text := fmt.Sprintf("%s: erased %s from the trash\n", command.EscapeLine(erased.URL), erased.amount())
 		if erased.Objects == 0 {
-			return o.print(cmd, erased, erased.listing(scope.Exact))
+			text = erased.listing(scope.Exact)
 		}
-		return o.print(cmd, erased, fmt.Sprintf("%s: erased %s from the trash\n", command.EscapeLine(erased.URL), erased.amount()))
+		if scope.Prefix == "" {
+			text += "if the status has warned of a loss in this bucket, that has ended\n"
+		}
+		return o.print(cmd, erased, text)
 	})
 }
 
@@ -177,7 +181,7 @@ func (r *trashResult) listing(isOneKey bool) string {
 	url := command.EscapeLine(r.URL)
 	switch {
 	case r.Objects == 0 && isOneKey:
-		return url + " has nothing in the trash; a prefix must end with a slash\n"
+		return url + " has nothing in the trash; a prefix must end with a slash, and a version gets there only once it is deleted\n"
 	case r.Objects == 0:
 		return url + " has nothing in the trash\n"
 	}

@@ -39,6 +39,7 @@ type RewindStep struct {
 	Examined  int64          `json:"examined"`             // versions and delete markers
 	Stored    int64          `json:"stored"`               // those of the whole bucket
 	FreeBytes *int64         `json:"free_bytes,omitempty"` // in the bucket's quota, if it has one
+	PublicBy  string         `json:"public_by,omitempty"`  // policy or acl, if that opens the bucket to everybody
 	Changes   []RewindChange `json:"changes,omitempty"`
 	Next      string         `json:"next,omitempty"`  // "" after the last step
 	Trash     *RewindTrash   `json:"trash,omitempty"` // nil if the step has not used it
@@ -136,7 +137,7 @@ func (h *Handlers) RewindStep(r *s3request.Request, ask Rewind) (step RewindStep
 	}
 	usage, quota := w.bucket.Usage, w.bucket.Quota
 	step.Now, step.Stored = w.began, usage.Objects+usage.OldVersions+usage.DeleteMarkers+w.trashRows
-	step.Trash = w.trash
+	step.Trash, step.PublicBy = w.trash, w.bucket.PublicBy()
 	if quota.Bytes > 0 {
 		step.FreeBytes = new(max(quota.Bytes-usage.Bytes, 0))
 	}
@@ -299,7 +300,7 @@ func (h *Handlers) Rewind(w http.ResponseWriter, r *s3request.Request) error {
 	}
 	const keys = s3request.KeyEncoding("url")
 	d := s3request.NewDocument("RewindResult").Text("Now", step.Now.Format(time.RFC3339Nano))
-	d.Int("Examined", step.Examined).Int("Stored", step.Stored).Optional("Next", keys.Encode(step.Next))
+	d.Int("Examined", step.Examined).Int("Stored", step.Stored).Optional("Next", keys.Encode(step.Next)).Optional("PublicBy", step.PublicBy)
 	for _, c := range step.Changes {
 		d.Open("Change").Text("Key", keys.Encode(c.Key)).Text("Action", string(c.Action)).Int("Size", c.Size).Optional("Error", c.Error)
 		if c.Version != "" {

@@ -18,7 +18,6 @@ type RewindTrash struct {
 
 	NoBucket bool   `json:"no_bucket,omitempty"` // the bucket was deleted; only a preview works until it is created again
 	Owner    string `json:"owner,omitempty"`     // of the bucket, or of the deleted one
-	PublicBy string `json:"public_by,omitempty"` // policy or acl
 	// IsUnseen says that the bucket was created after the preview, and is public, or has another owner than the deleted one.
 	IsUnseen bool `json:"unseen,omitempty"`
 }
@@ -40,7 +39,7 @@ func (w *rewinder) listWithTrash() (keys []metadata.History, more bool, err erro
 	switch b := answer.Bucket; {
 	case b != nil:
 		w.bucket = b
-		w.trash.Off, w.trash.Owner, w.trash.PublicBy = b.NoTrash, b.Owner, b.PublicBy()
+		w.trash.Off, w.trash.Owner = b.NoTrash, b.Owner
 		isAfterPreview := !w.UnchangedSince.IsZero() && b.Created.After(w.UnchangedSince)
 		w.trash.IsUnseen = isAfterPreview && (b.Owner != of.FormerOwner || b.PublicBy() != "")
 	case of.Usage.Rows == 0:

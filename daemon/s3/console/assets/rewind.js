@@ -12,8 +12,8 @@ import { Tally } from './tally.js';
 /** @typedef {{client: Client, bucket: string, prefix: string, onChange: () => void, usesTrash?: boolean}} Folder */
 /** @typedef {{at: string, after?: string, unchanged_since?: string, remove_newer?: boolean, has_gaps?: boolean}} Query */
 /** @typedef {{key: string, action: string, size?: number, error?: string, modified?: string, from_trash?: boolean, from_earlier_bucket?: boolean}} Change */
-/** @typedef {{incomplete?: boolean, lacks_data?: boolean, owner?: string, public_by?: string}} Trash */
-/** @typedef {{now: string, examined: number, changes?: Change[], next?: string, trash?: Trash}} Step */
+/** @typedef {{incomplete?: boolean, lacks_data?: boolean, owner?: string}} Trash */
+/** @typedef {{now: string, examined: number, changes?: Change[], next?: string, public_by?: string, trash?: Trash}} Step */
 
 // Each action of the gateway, as the preview and the outcome call it.
 /** @type {Record<string, [string, string]>} */
@@ -53,7 +53,7 @@ async function stepWithKey({ client, bucket, prefix }, method, { at, after, unch
     key: decodeURIComponent(c.text('Key')), action: c.text('Action'), size: Number(c.text('Size') ?? 0), error: c.text('Error'), modified: c.text('Modified'),
   });
   const next = xml.text('Next') && decodeURIComponent(xml.text('Next'));
-  return { now: xml.text('Now'), examined: Number(xml.text('Examined')), changes: xml.all('Change').map(changeOf), next };
+  return { now: xml.text('Now'), examined: Number(xml.text('Examined')), changes: xml.all('Change').map(changeOf), next, public_by: xml.text('PublicBy') };
 }
 
 /**
@@ -87,9 +87,18 @@ async function walk(folder, method, query, progress, signal) {
 
 const incompleteWarning = () => warning('This may be incomplete. The trash does not have all that was deleted or overwritten since then.');
 
-/** @param {Trash} trash */
-function earlierBucketWarning({ owner, public_by }) {
-  const ownership = owner ? `belongs to key ${visible(owner)}` : 'has no owner', access = public_by ? `public by its ${public_by}` : 'not public';
+/**
+ * publicWarning warns if objects come back into a public bucket. Whoever has deleted them may have opened it.
+ * @param {Tally['groups']} groups
+ * @param {Step} first
+ */
+const publicWarning = (groups, { public_by }) => public_by && (groups.has('replace') || groups.has('undelete')) && warning(
+  `The bucket is public by its ${public_by}, so anybody may have access to what comes back. If that is not meant, close it under Access in the bucket’s settings. `
+  + 'If a key was stolen, follow “A leaked secret” in BUCKETS.md.');
+
+/** @param {Step} first */
+function earlierBucketWarning({ trash, public_by }) {
+  const ownership = trash?.owner ? `belongs to key ${visible(trash.owner)}` : 'has no owner', access = public_by ? `public by its ${public_by}` : 'not public';
   return warning(`These objects are from a deleted bucket of the same name. The present one ${ownership}, and is ${access}.`);
 }
 
@@ -151,7 +160,7 @@ async function preview(folder, at, searching, signal) {
     undoing.textContent = undoAdvice(before); // in case it fails or is cancelled half way
     const query = { at, unchanged_since: first.now, remove_newer: removeNewer.checked || undefined };
     const done = await walk(folder, 'POST', query, progress, stop).finally(folder.onChange);
-    outcome(folder, done.groups, before, done.isIncomplete);
+    outcome(folder, done, before);
   }
 
   ask({
@@ -161,7 +170,8 @@ async function preview(folder, at, searching, signal) {
       el('div', {}, showGroups(groups, ['replace', 'undelete', 'remove', 'stays-deleted', 'failed'], 0)),
       isIncomplete && incompleteWarning(),
       first.trash?.lacks_data && warning('Some data is lost, or on disks that are down. Objects may come back unreadable, also in place of readable ones.'),
-      isFromEarlierBucket && earlierBucketWarning(first.trash ?? {}),
+      isFromEarlierBucket && earlierBucketWarning(first),
+      publicWarning(groups, first),
       size > 0 && soft(`The new versions take ${bytes(size)}.`),
       groups.has('newer') && el('div', { class: 'trial stack' }, showGroups(groups, ['newer'], 0),
         option('Delete these too', removeNewer, 'They were added later, or their version of that time has expired. They stay unless you say so.')),
@@ -183,11 +193,10 @@ async function endOfSecond(folder, at) {
 
 /**
  * @param {Folder} folder
- * @param {Tally['groups']} groups
+ * @param {Awaited<ReturnType<typeof walk>>} done
  * @param {string} before is the time that undoes the rewind
- * @param {boolean} isIncomplete
  */
-function outcome(folder, groups, before, isIncomplete) {
+function outcome(folder, { groups, first, isIncomplete }, before) {
   const failed = groups.get('failed')?.count, progress = progressLine();
   const undo = () => ask({
     title: 'Undo the rewind', action: 'Preview', isDangerous: false,
@@ -199,6 +208,7 @@ function outcome(folder, groups, before, isIncomplete) {
     body: [
       failed && warning(`${number(failed)} could not be changed. Remove the cause, and rewind to the same time again.`), el('div', {}, showGroups(groups, Object.keys(actions), 1)),
       isIncomplete && incompleteWarning(),
+      publicWarning(groups, first),
       el('p', { class: 'soft' }, undoAdvice(before), ' ', button('Undo now…', undo, { class: 'link' })),
     ],
   });
