@@ -135,7 +135,7 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 				`weedd.toml:6: master.http: true is not a port; ports are numbers from 1 to 65535`,
 				`weedd.toml:8: master.volume_size_limit: 30 has no unit; sizes need one, as in "30MiB"`,
 				`weedd.toml:9: master.default_replication: 1 is not a replication code; write "000" for one copy, "001" for two on two hosts, "002" for three`,
-				`weedd.toml:10: master.repair_after: 1.5 has no unit; durations need one, as in "1.5s"`,
+				`weedd.toml:10: master.repair_after: 1.5 has no unit; durations need one, as in "1.5s", "1.5h" or "1.5d"`,
 				`weedd.toml:12: volume.http: 80.5 is not a port; ports are numbers from 1 to 65535`,
 				`weedd.toml:13: volume.disks: each disk is a table; write [[volume.disks]] and below it path = "/srv/weedd"`,
 				`weedd.toml:16: gossip.port: 1979-05-27 is not a port; ports are numbers from 1 to 65535`,
@@ -145,8 +145,8 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 		"durations and sizes without sense": {
 			text: both + "[limits]\nhold = 5\nstop = \"5\"\nfile_size = \"1 parsec\"\nheld_bytes = \"-1MB\"\nin_flight = \"1MB\"\n",
 			want: []string{
-				`weedd.toml:6: limits.hold: 5 has no unit; durations need one, as in "5s"`,
-				`weedd.toml:7: limits.stop: "5" has no unit; durations need one, as in "5s"`,
+				`weedd.toml:6: limits.hold: 5 has no unit; durations need one, as in "5s", "5h" or "5d"`,
+				`weedd.toml:7: limits.stop: "5" has no unit; durations need one, as in "5s", "5h" or "5d"`,
 				`weedd.toml:8: limits.file_size: "1 parsec" has an unknown unit; sizes end in B, KB, MB, GB, TB (powers of 1000) or KiB, MiB, GiB, TiB (powers of 1024)`,
 				`weedd.toml:9: limits.held_bytes: "-1MB" is out of range; a size must be between 0B and 1048576TiB`,
 				`weedd.toml:10: limits.in_flight: 1MB is too small for one upload of limits.file_size (256MiB); make it at least as large, or 0B for no limit`,
@@ -352,7 +352,7 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 				"WEEDD_FROBNICATION_OF_ALL: unknown variable; variables that begin with WEEDD_ are named after keys, as in WEEDD_MASTER_HTTP",
 				`WEEDD_INSECURE: insecure: "maybe" is neither true nor false`,
 				"WEEDD_JOIN: unknown variable; did you mean WEEDD_GOSSIP_JOIN?",
-				`WEEDD_LIMITS_HOLD: limits.hold: "7" has no unit; durations need one, as in "7s"`,
+				`WEEDD_LIMITS_HOLD: limits.hold: "7" has no unit; durations need one, as in "7s", "7h" or "7d"`,
 				`WEEDD_MASTER_EXPECT: master.expect: "three" is not a whole number`,
 				"WEEDD_MASTER_HTPP: unknown variable; did you mean WEEDD_MASTER_HTTP?",
 				"WEEDD_MASTER_PORT: unknown variable; did you mean WEEDD_MASTER_HTTP?",

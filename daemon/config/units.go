@@ -207,7 +207,7 @@ func ParseDuration(s string) (time.Duration, error) {
 		u, ok := findUnit(timeUnits, m[2])
 		switch {
 		case m[2] == "" && len(m[0]) == len(s):
-			return 0, fmt.Errorf(`has no unit; durations need one, as in "%ss"`, m[1])
+			return 0, fmt.Errorf(`has no unit; durations need one, as in "%[1]ss", "%[1]sh" or "%[1]sd"`, m[1])
 		case m[2] == "M": // M could be minutes or months
 			return 0, fmt.Errorf(`could be minutes or months; write "%sm" for minutes`, m[1])
 		case !ok:
