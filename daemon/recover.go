@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
@@ -70,6 +71,24 @@ func Recover(fs vfs.FS, cfg config.Config, o RecoverOptions) (done Recovered, er
 	}
 	done.Metadata = &recovered
 	return done, err
+}
+
+// StepAside renames the raft state of a stopped master, so that it joins another one that is recovered. It returns the new path.
+func StepAside(fs vfs.FS, cfg config.Config) (aside string, _ error) {
+	state := filepath.Join(cfg.Data, datadir.RaftDir)
+	if _, err := os.Stat(state); err != nil {
+		return "", fmt.Errorf("this host has no state of a master: %w", err)
+	}
+	dir, err := datadir.Open(fs, cfg.Data)
+	if err != nil {
+		return "", err
+	}
+	defer dir.Close()
+	aside = state + ".given-up-" + time.Now().UTC().Format("20060102T150405")
+	if err := os.Rename(state, aside); err != nil {
+		return "", err
+	}
+	return aside, vfs.OS{}.SyncDir(cfg.Data)
 }
 
 // plan is metarole.PlanRecovery, unless another master is the better choice. With MetadataOnly, the masters compare their metadata when they start.

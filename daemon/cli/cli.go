@@ -2,13 +2,14 @@
 //
 // The commands for files, for operators, for backups, for S3 and for volumes on disk are in the packages
 // transfer, operator, backupcmd, s3cmd and volumecmd. Here are the others: those about the node of this host
-// (run, config, doctor, recover), SeaweedFS's (weed), and those that make load (bench, chaos).
+// (run, config, doctor, fix, recover), SeaweedFS's (weed), and those that make load (bench, chaos).
 package cli
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,6 +28,15 @@ func Run(ctx context.Context, env Env, args []string) (exitCode int) {
 	return execute(command.WithEnv(ctx, env), argsForProgram(env.Program, args))
 }
 
+// Try is Run for a caller that looks at the command's error. That is printed already, and has the exit code.
+func Try(ctx context.Context, env Env, args []string) error {
+	code, err := executeForError(command.WithEnv(ctx, env), args)
+	if code == command.ExitOK {
+		return nil
+	}
+	return command.WithExitCode(code, err)
+}
+
 // Commands returns the root of all commands, for manual pages and completions.
 func Commands() *cobra.Command {
 	root := newRoot(Env{})
@@ -39,6 +49,11 @@ func Commands() *cobra.Command {
 // execute runs a command line with the Env of the context, prints its error, and returns its exit
 // code. Commands call it to run others.
 func execute(ctx context.Context, args []string) int {
+	code, _ := executeForError(ctx, args)
+	return code
+}
+
+func executeForError(ctx context.Context, args []string) (exitCode int, _ error) {
 	env := command.EnvOf(ctx)
 	stdout, stderr := command.Escaping(env.Stdout), command.Escaping(env.Stderr)
 	root := newRoot(env)
@@ -48,7 +63,11 @@ func execute(ctx context.Context, args []string) int {
 	root.SetErr(stderr)
 	began := trackStart(root)
 	cmd, err := root.ExecuteContextC(ctx)
+	return printError(stderr, cmd, args, *began, err), err
+}
 
+// printError prints the error of a command, and returns its exit code. began says that the command's own code has run.
+func printError(stderr io.Writer, cmd *cobra.Command, args []string, began bool, err error) (exitCode int) {
 	var faults *config.Error
 	var said *reportedError
 	var code exitWith
@@ -62,12 +81,12 @@ func execute(ctx context.Context, args []string) int {
 	case errors.As(err, &faults):
 		fmt.Fprintf(stderr, "weedd: invalid configuration, %s:\n%s\n", volume.Count(len(faults.Complaints), "error"), indent(faults.Error()))
 		return command.ExitUsage
-	case answerGuess(args) != "" && (!*began || command.ExitCode(err) == command.ExitUsage):
+	case answerGuess(args) != "" && (!began || command.ExitCode(err) == command.ExitUsage):
 		fmt.Fprintf(stderr, "weedd: no such command; %s\n", answerGuess(args))
 		return command.ExitUsage
-	case !*began:
-		if cmd == root {
-			err = explainRootError(root, args)
+	case !began:
+		if !cmd.HasParent() {
+			err = explainRootError(cmd, args)
 		}
 		fmt.Fprintf(stderr, "weedd: %v\nTry: %s --help\n", err, cmd.CommandPath())
 		return command.ExitUsage

@@ -40,6 +40,7 @@ var guesses = []struct{ typed, instead string }{
 	{"node, nodes, layout", "`weedd status` lists the nodes, and `weedd drain NODE` empties one; a new node joins by itself"},
 	{"decommission, admin decommission", "`weedd drain NODE` moves all data off a node"},
 	{"heal, admin heal", "repairs are automatic; `weedd repair --dry-run` shows what is left to repair"},
+	{"mend, rescue, emergency", "`weedd fix` leads through an emergency"},
 	{"log, logs", "`weedd events` shows what has happened in the cluster, and `journalctl -u weedd` the log of this node"},
 	{"collection ls, collection list", "`weedd ls` lists the collections"},
 	{"config get, config view", "`weedd config show` prints the configuration"},

@@ -31,7 +31,7 @@ import (
 func newRecoverCommand() *cobra.Command {
 	var path, disk, data string
 	var without []string
-	var yes, asJSON bool
+	var yes, asJSON, stepAside bool
 	var o daemon.RecoverOptions
 	cmd := &cobra.Command{
 		Use:   "recover",
@@ -39,6 +39,8 @@ func newRecoverCommand() *cobra.Command {
 		Long: `Make the master on this host the only master of its cluster. Its daemon must be stopped.
 Run the command as the daemon's user, or as root. A store of "weedd server DIR" or of
 "weed server" has no configuration file; name its directory with --data.
+
+"weedd fix" leads through all these steps. This command is for doing them by hand.
 
 Use this only if a majority of the masters is permanently lost, so that no leader can be
 elected. If their disks may still come back, wait for them instead: then nothing is lost.
@@ -57,7 +59,8 @@ otherwise undo the second recovery.
   2. Choose a surviving master. If there are several, choose the one that was most
      recently the leader or a follower. If there is no other, one with damaged raft files
      will do: the readable part is used, and the rest is set aside. On the other masters,
-     stop the daemon and move the directory "raft" out of the data directory.
+     stop the daemon, and run "weedd recover --step-aside --yes". That renames the
+     directory "raft", so that they join the recovered master.
   3. On the chosen host, stop the daemon, run "weedd recover --yes", and start the daemon.
   4. Start the other hosts, or new ones, as masters. They join automatically.
   5. Run "weedd status" to see what the volumes are still waiting for.
@@ -101,6 +104,12 @@ command line or the configuration is invalid, or --yes is missing.`,
 			}
 			env := command.EnvOf(cmd.Context())
 			cfg, err := configToRecover(env, path, disk, data)
+			if stepAside {
+				if err != nil {
+					return err
+				}
+				return setMasterAside(cmd, cfg, yes)
+			}
 			var survivor diskset.Survivor
 			if err == nil && (cfg.HasDisks() || disk != "") {
 				if survivor, err = diskset.FindSurvivor(env.FS, cfg, disk); err != nil {
@@ -117,9 +126,9 @@ command line or the configuration is invalid, or --yes is missing.`,
 			case errors.Is(err, daemon.ErrNewerMetadata), err != nil && data != "":
 				return err
 			case !yes && o.MetadataOnly:
-				return command.UsageError("this discards the other masters' metadata of S3; add --yes if a majority has lost it (see weedd recover --help)")
+				return command.NeedsYes("this discards the other masters' metadata of S3; add --yes if a majority has lost it (see weedd recover --help)")
 			case !yes:
-				return command.UsageError("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)")
+				return command.NeedsYes("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)")
 			case err != nil:
 				return err
 			}
@@ -151,8 +160,27 @@ command line or the configuration is invalid, or --yes is missing.`,
 	cmd.Flags().BoolVar(&o.MetadataOnly, "names", false, "recover only the metadata of S3")
 	cmd.Flags().BoolVar(&o.EmptyMetadata, "empty-names", false, "start with no buckets, objects or keys, because no master has the metadata of S3")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that a majority of the masters is permanently lost")
+	cmd.Flags().BoolVar(&stepAside, "step-aside", false, "set this master's state aside, because another one is to be recovered")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	for _, other := range []string{"without", "disk", "names", "empty-names", "json"} {
+		cmd.MarkFlagsMutuallyExclusive("step-aside", other)
+	}
 	return cmd
+}
+
+func setMasterAside(cmd *cobra.Command, cfg config.Config, yes bool) error {
+	switch {
+	case cfg.HasDisks():
+		return command.UsageError("on a host with disks, weedd recover sets the other masters aside by itself")
+	case !yes:
+		return command.UsageError("this master would lose its vote; add --yes if another master is to be recovered (see weedd recover --help)")
+	}
+	aside, err := daemon.StepAside(command.EnvOf(cmd.Context()).FS, cfg)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "this master's state is now in %s; start the daemon, which joins the recovered master\n", aside)
+	return err
 }
 
 // configToRecover returns the configuration that the flags --config, --disk and --data select. Without a file, its

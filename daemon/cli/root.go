@@ -46,7 +46,7 @@ Most other commands ask the master on this host, or the one that --master names.
 	root.SetVersionTemplate("weedd {{.Version}}\n")
 	root.AddCommand(
 		newRunCommand(runDaemon, thisHost(env)), newWeedCommand(runDaemon), newServerCommand(runDaemon), newWorkCommand(),
-		newConfigCommand(), newDoctorCommand(thisHost(env), inspectDirInSubprocess), newRecoverCommand(),
+		newConfigCommand(), newDoctorCommand(thisHost(env), inspectDirInSubprocess), newFixCommand(), newRecoverCommand(),
 		newBenchCommand(), newChaosCommand(),
 		volumecmd.Command(),
 		newVersionCommand(),
@@ -79,7 +79,7 @@ func groupByTask(root, s3 *cobra.Command) {
 	addHeading(root, "run and monitor", "run", "server", "config", "doctor", "status", "ready", "events", "alerts", "explain", "token", "version")
 	addHeading(root, "back up", "backup", "restore")
 	addHeading(root, "maintain hosts and disks", "disk", "drain", "balance", "repair", "replication", "code", "readonly", "master", "finalize")
-	addHeading(root, "emergencies", "recover", "takeover", "promote", "merge", "forget", "volume")
+	addHeading(root, "emergencies", "fix", "recover", "takeover", "promote", "merge", "forget", "volume")
 	addHeading(root, "files by id, without S3", "put", "get", "stat", "ls", "rm", "upload", "download", "collection")
 	addHeading(root, "measure", "bench", "chaos")
 	addHeading(root, "help")

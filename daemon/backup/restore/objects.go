@@ -32,6 +32,8 @@ type ObjectOptions struct {
 	ReplacePolicies, ReplaceGroups []string
 	// NoLifecycle restores buckets as if the backup had no lifecycle rules.
 	NoLifecycle bool
+	// Private restores the public buckets of the backup with a public access block.
+	Private bool
 	// Repair only gives the store's objects the bytes that they have lost, which every restore does. Besides,
 	// it replaces bytes whose encryption key no master has.
 	Repair bool
@@ -70,6 +72,8 @@ type ObjectReport struct {
 	Failed bulk.Missing `json:"failed,omitzero"`
 	// Earlier is a run that has one of those objects whole whose bytes Backup lacks.
 	Earlier RunID `json:"earlier,omitzero"`
+	// Public are the buckets that become public, or that get their objects as public ones.
+	Public []string `json:"public,omitempty"`
 	// Problems are sentences about anything else that is missing.
 	Problems []string `json:"problems,omitempty"`
 	// Warnings are sentences about restored policies with a denial that no request can meet, about targets and a trash that differ,

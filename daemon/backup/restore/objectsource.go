@@ -187,10 +187,7 @@ func (s *ObjectSelection) writePart(ctx context.Context, w io.Writer, o *backup.
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		switch err := s.writeBlob(io.MultiWriter(w, sum), b); {
-		case volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie):
-			return fmt.Errorf("its blob %s is %w", b.ID, ErrNotInBackup)
-		case err != nil:
+		if err := s.writeBlob(io.MultiWriter(w, sum), b); err != nil {
 			return err
 		}
 	}

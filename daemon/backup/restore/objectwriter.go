@@ -69,7 +69,7 @@ func (w *objectWriter) restore(ctx context.Context, bucket metadata.BucketRef, o
 			return FileNewer, nil
 		}
 		if w.opt.DryRun {
-			return FileRestored, nil
+			return FileRestored, w.selection.checkPresence(o.Blobs...)
 		}
 		err = w.write(ctx, bucket, o, condition, progress)
 		if !isOvertaken(err) || attempt == maxDecisions {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -70,30 +71,51 @@ func isLacking(err error) bool {
 	return volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie, backup.ErrDamaged)
 }
 
-// writeBlob writes a blob from the selected run, or else from the newest other run that has it.
 func (s *ObjectSelection) writeBlob(w io.Writer, b metadata.Blob) error {
-	writeFrom := func(v *backup.Volume) error {
+	return s.withBlob(b, func(f *backup.File) error { return s.writeFile(w, b, f) })
+}
+
+// withBlob calls use with a blob from the selected run, or else from the newest other run that has it.
+func (s *ObjectSelection) withBlob(b metadata.Blob, use func(*backup.File) error) error {
+	useFrom := func(v *backup.Volume) error {
 		return s.logs.withFile(v, b.ID, func(f *backup.File) error {
 			if f.Size != b.StoredSize() {
 				return volume.ErrNotFound
 			}
-			return s.writeFile(w, b, f)
+			return use(f)
 		})
 	}
 	lack := volume.ErrNotFound
 	if v := s.volumes[b.ID.Volume]; v != nil {
-		lack = writeFrom(v)
+		lack = useFrom(v)
 	}
 	if !isLacking(lack) {
 		return lack
 	}
 	for _, v := range s.others.logsOf(s.dir, b.ID.Volume) {
-		if err := writeFrom(&v.Volume); !isLacking(err) {
+		if err := useFrom(&v.Volume); !isLacking(err) {
 			s.others.noteUse(v.run)
 			return err
 		}
 	}
+	if volume.IsAny(lack, volume.ErrNotFound, volume.ErrCookie) {
+		return fmt.Errorf("its blob %s is %w", b.ID, ErrNotInBackup)
+	}
 	return lack
+}
+
+// checkPresence fails for a dry run where the real one would miss a blob. It looks only if the run is known to lack
+// some, since each look is a seek.
+func (s *ObjectSelection) checkPresence(parts ...[]metadata.Blob) error {
+	if !s.run.Metadata.Missing.Any() {
+		return nil
+	}
+	for _, b := range slices.Concat(parts...) {
+		if err := s.withBlob(b, func(*backup.File) error { return nil }); err != nil {
+			return &sourceError{err}
+		}
+	}
+	return nil
 }
 
 // earlier yields the selection's scope in each earlier run that has other metadata, the newest first. An object gets

@@ -145,7 +145,7 @@ func (w *objectWriter) repairPart(ctx context.Context, bucket metadata.BucketRef
 	case !fits:
 		return "", errEncryptedAnew
 	case w.opt.DryRun:
-		return fileRepaired, nil
+		return fileRepaired, w.selection.checkPresence(o.Blobs[i])
 	}
 	return fileRepaired, w.writeContent(ctx, metadata.Command{SwapBlobs: &metadata.SwapBlobs{Old: content}}, o, i, progress)
 }

@@ -69,6 +69,13 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *metadata.Buc
 		r.report.Problems = append(r.report.Problems, fmt.Sprintf("bucket %s may lack objects, because its import from %s was not finished at the time of the backup", saved.Name, saved.Import.Source))
 	}
 	chosen := r.chooseSettings(present, saved)
+	if opens := isPublic(*saved) && isPublic(chosen) && (isEmpty(present) || !isPublic(*present)); opens && r.opt.Private {
+		block := *cmp.Or(chosen.PublicAccess, &rights.PublicAccessBlock{})
+		block.IgnorePublicACLs, block.RestrictPublicBuckets = true, true
+		chosen.PublicAccess = &block
+	} else if opens {
+		r.report.Public = append(r.report.Public, saved.Name)
+	}
 	target := targetBucket{ref: metadata.BucketRef{Name: present.Name, ID: present.ID}, versioning: chosen.Versioning, hadObjects: !isEmpty(present)}
 	chosen.Lifecycle = r.postponeLifecycle(target.ref, present.Lifecycle, chosen.Lifecycle)
 	if err := r.changeSettings(ctx, target.ref, present, chosen); err != nil {
@@ -88,8 +95,14 @@ func (r *settingsRestore) restoreBucket(ctx context.Context, saved *metadata.Buc
 	return target, r.restoreCopies(ctx, saved.Name)
 }
 
+// isPublic reports whether a bucket with these settings is public. A policy that this build cannot read may make it so.
+func isPublic(b metadata.Bucket) bool {
+	parsed, err := policy.Parse(b.Name, b.Policy)
+	b.PublicPolicy = b.Policy != "" && (err != nil || parsed.IsPublic())
+	return b.PublicBy() != ""
+}
+
 // warnIfPublic names a bucket that is public once it has its settings, since it may have been closed after the backup.
-// Only the store can tell whether a policy is public.
 func (r *settingsRestore) warnIfPublic(ctx context.Context, saved *metadata.Bucket) error {
 	if r.opt.DryRun || saved.Policy == "" && !saved.ACL.IsPublic() {
 		return nil

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -52,6 +53,13 @@ func (r *settingsRestore) reportLostDenials(saved *metadata.Bucket, isNew bool) 
 	}
 }
 
+// blocksLess reports whether a lacks a setting of b. Either may be nil.
+func blocksLess(a, b *rights.PublicAccessBlock) bool {
+	a, b = cmp.Or(a, &rights.PublicAccessBlock{}), cmp.Or(b, &rights.PublicAccessBlock{})
+	return b.BlockPublicACLs && !a.BlockPublicACLs || b.IgnorePublicACLs && !a.IgnorePublicACLs ||
+		b.BlockPublicPolicy && !a.BlockPublicPolicy || b.RestrictPublicBuckets && !a.RestrictPublicBuckets
+}
+
 // widerAccess names what of b may allow more than saved did. The rights of keys that the backup lacks do not count.
 func (r *settingsRestore) widerAccess(b, saved *metadata.Bucket) (wider []string) {
 	note := func(what string, isWider bool) {
@@ -63,7 +71,7 @@ func (r *settingsRestore) widerAccess(b, saved *metadata.Bucket) (wider []string
 	note("its policy", b.Policy != backedUp && (b.Policy != "" || hasDenial(saved)))
 	note("its ACL", b.ACL != saved.ACL && b.ACL != rights.Private)
 	note("its ownership", b.Ownership != saved.Ownership && saved.Ownership == rights.BucketOwnerEnforced)
-	note("its public access block", saved.PublicAccess != nil && !reflect.DeepEqual(b.PublicAccess, saved.PublicAccess))
+	note("its public access block", blocksLess(b.PublicAccess, saved.PublicAccess))
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(keysOf(b)))) {
 		note("the right of key "+key, r.isSaved(key) && rightOf(key, b) > max(rightOf(key, saved), r.saved[key].Key.AllBuckets))
 	}

@@ -16,8 +16,6 @@ import (
 	"sync"
 	"syscall"
 
-	"weedd/daemon/cli/admin"
-	"weedd/daemon/s3/metadata"
 	"weedd/volume"
 	"weedd/volume/base/vfs"
 )
@@ -148,30 +146,11 @@ func (d *directory) noteUsedLocked(name string) {
 	}
 }
 
-// maxAttempts is how often a blob is read whose master fails in the middle of it.
-const maxAttempts = 3
-
-// download writes the bytes of o. It holds one blob in memory.
+// download writes the bytes of o.
 func (d *directory) download(ctx context.Context, w io.Writer, o *Object, progress func(int64)) error {
-	var data bytes.Buffer
 	for _, c := range o.contents {
-		for _, blob := range c.blobs {
-			var err error
-			for range maxAttempts {
-				data.Reset()
-				err = d.store.Read(ctx, &data, []metadata.Blob{blob})
-				// The client goes on to other masters only until the first byte. So a read that broke off later is repeated here.
-				if !errors.Is(err, admin.ErrNoMaster) || data.Len() == 0 {
-					break
-				}
-			}
-			if err == nil {
-				_, err = data.WriteTo(w)
-			}
-			if err != nil {
-				return err
-			}
-			progress(blob.Size)
+		if err := c.read(ctx, d.store, w, progress); err != nil {
+			return err
 		}
 	}
 	return nil

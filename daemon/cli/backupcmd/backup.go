@@ -49,8 +49,9 @@ earlier ones, and the next one continues where it stopped.
 
 With S3, a backup also contains the buckets, objects and keys, as they were at one
 moment. It leaves out unfinished multipart uploads, and no object of the trash can be
-restored from it. It warns if a bucket of 100 objects or more has shrunk to a third or less
-since the last backup, or if the status warns that most of a bucket was overwritten.
+restored from it. It warns if a bucket of 100 objects or more has shrunk to a third of its
+bytes or of its objects since the last backup, or if the status warns that most of a bucket
+was overwritten.
 
 Each backup also checks the earlier ones. It looks for files in DIR that are missing or
 have changed their size. It also reads a part of the older data, so that everything is

@@ -13,7 +13,7 @@ import (
 )
 
 // exitIncomplete is the exit code of work that was done as far as possible, and lacks files.
-const exitIncomplete = 3
+const exitIncomplete = command.ExitIncomplete
 
 // connectAsAdmin connects to the cluster, and checks at once that a master accepts the caller as an
 // admin. The first calls of a command need only the rights of a monitor, so their refusal would

@@ -30,7 +30,7 @@ type restoreOptions struct {
 	replication     string
 	output          string
 
-	overwrite, keys, noLifecycle, repair, force, unproven, dryRun, json bool
+	overwrite, keys, noLifecycle, private, repair, force, unproven, dryRun, json bool
 }
 
 // CommandLine is that of AdminFlags. A restore also gets the flags that open the backup.
@@ -158,6 +158,7 @@ you have changed since the backup, and keys that only one side has, are only rep
 	f.StringArrayVar(&opt.replacePolicies, "replace-policy", nil, "give the named policy of this name the backup's text; may be repeated")
 	f.StringArrayVar(&opt.replaceGroups, "replace-group", nil, "give the group of this name the backup's policies; may be repeated")
 	f.BoolVar(&opt.noLifecycle, "no-lifecycle", false, "restore buckets without their lifecycle rules, which may delete old objects at once")
+	f.BoolVar(&opt.private, "private", false, "give the public buckets that are restored a public access block, which keeps them closed")
 	f.BoolVar(&opt.repair, "repair", false, "only repair objects that have lost data; bring back nothing that was deleted")
 	f.StringVarP(&opt.output, "output", "o", "", "write the content of one file or object here instead; - is standard output")
 	f.BoolVar(&opt.force, "force", false, "replace an existing output file")
@@ -189,6 +190,8 @@ func (o restoreOptions) check(cmd *cobra.Command, ids []string) error {
 		return errors.New("--replace-policy and --replace-group are for S3, without --repair; example: weedd restore /mnt/backup s3:// --replace-policy app")
 	case o.keys && withoutS3:
 		return errors.New("--keys is for S3; example: weedd restore /mnt/backup s3:// --keys")
+	case o.private && withoutS3:
+		return errors.New("--private is for S3; example: weedd restore /mnt/backup s3:// --private")
 	case o.noLifecycle && withoutS3:
 		return errors.New("--no-lifecycle is for S3; example: weedd restore /mnt/backup s3://photos --no-lifecycle")
 	case o.repair && (len(ids) == 0 || withoutS3 || o.overwrite || o.keys || given("replace-key")):

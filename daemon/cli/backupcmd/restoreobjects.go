@@ -244,7 +244,8 @@ func (c objectsCommand) restore(s *restore.ObjectSelection, replication *volume.
 	report, err := restore.Objects(c.cmd.Context(), c.cluster, c.cluster.S3(), s, restore.ObjectOptions{
 		Replication: replication, Overwrite: c.opt.overwrite, Keys: c.opt.keys, ReplaceKeys: c.opt.replaceKeys,
 		ReplacePolicies: c.opt.replacePolicies, ReplaceGroups: c.opt.replaceGroups,
-		NoLifecycle: c.opt.noLifecycle, Repair: c.opt.repair, ListLost: c.listLost, DryRun: c.opt.dryRun, Planned: c.planned, Progress: c.progress,
+		NoLifecycle: c.opt.noLifecycle, Private: c.opt.private, Repair: c.opt.repair,
+		ListLost: c.listLost, DryRun: c.opt.dryRun, Planned: c.planned, Progress: c.progress,
 	})
 	c.progress.Done()
 	switch {
@@ -297,6 +298,10 @@ func (c objectsCommand) print(r restore.ObjectReport) {
 	if len(r.PausedTargets) > 0 {
 		p.linef("paused targets: %s", nameSome(r.PausedTargets, len(r.PausedTargets)))
 		p.linef("  to resume one, even if a mirror then loses objects that are newer than the backup: weedd s3 target resume NAME")
+	}
+	if len(r.Public) > 0 && c.opt.dryRun {
+		p.linef("warning: these buckets would be public, even if you had closed them since the backup: %s", nameSome(r.Public, len(r.Public)))
+		p.linef("  to keep them closed, add --private")
 	}
 	if len(r.Expiring) > 0 {
 		p.linef("warning: lifecycle rules delete restored objects that are old enough, within minutes, in: %s", nameSome(r.Expiring, len(r.Expiring)))

@@ -93,7 +93,24 @@ func (f AdminFlags) CommandLine(cmd *cobra.Command, words ...string) string {
 	}
 	line := "weedd"
 	for _, word := range words {
-		line += " " + volume.ShellQuote(word)
+		line += " " + spellControls(volume.ShellQuote(word))
 	}
 	return line
+}
+
+// spellControls rewrites a word in single quotes, so that it has no character that EscapeLine would change.
+func spellControls(quoted string) string {
+	var b strings.Builder
+	for _, char := range strings.Split(quoted, "") {
+		if EscapeLine(char) == char {
+			b.WriteString(char)
+			continue
+		}
+		b.WriteString(`'$'`)
+		for _, c := range []byte(char) {
+			fmt.Fprintf(&b, `\x%02x`, c)
+		}
+		b.WriteString(`''`)
+	}
+	return b.String()
 }

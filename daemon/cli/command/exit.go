@@ -13,6 +13,7 @@ const (
 
 	ExitProblems    = 1 // a check has found problems
 	ExitUnreachable = 2 // no master has responded
+	ExitIncomplete  = 3 // a backup or a restore has left something out, and has said what
 	ExitCannot      = 2 // a volume command could not do its work
 )
 
@@ -22,6 +23,14 @@ func WithExitCode(code int, err error) error { return &exitCodeError{code, err} 
 // UsageError is fmt.Errorf with the exit code ExitUsage.
 func UsageError(format string, args ...any) error {
 	return WithExitCode(ExitUsage, fmt.Errorf(format, args...))
+}
+
+// NeedsYesError is the UsageError of a command that has shown what it would lose, and wants --yes.
+type NeedsYesError struct{ error }
+
+// NeedsYes returns a NeedsYesError.
+func NeedsYes(format string, args ...any) error {
+	return WithExitCode(ExitUsage, NeedsYesError{fmt.Errorf(format, args...)})
 }
 
 // ExitCode returns the exit code of a command that has ended with err.

@@ -131,14 +131,15 @@ func (o *diskRequester) makeCopies(cmd *cobra.Command, p volume.Placement) error
 
 // checkConversion returns an error unless the old node is the whole store, and all that it has fits the disks.
 func (o *diskRequester) checkConversion(cmd *cobra.Command, host cluster.HostDisks) error {
-	v, err := o.summary(cmd)
+	isUnready := func(v cluster.View) bool { return len(v.Nodes) == 0 || len(v.Nodes) == 1 && !v.Nodes[0].Ready }
+	v, err := o.awaitReports(cmd, isUnready)
 	switch {
 	case err != nil:
 		return err
 	case v.Leader.ID != host.Converting || len(v.Masters) != 1 || len(v.Nodes) > 1:
 		return errors.New("only a store that is one node, and works, can be converted; see weedd status")
-	case len(v.Nodes) == 0 || !v.Nodes[0].Ready || v.Nodes[0].Unheard():
-		return errors.New("the node has not reported its volumes yet; try again in a moment")
+	case isUnready(v):
+		return errors.New("the node is not ready, or has not reported its volumes; see weedd status")
 	}
 	for _, g := range v.Summary.Groups {
 		switch {

@@ -192,6 +192,19 @@ func (o *requester) summary(cmd *cobra.Command) (cluster.View, error) {
 	return o.query(cmd, cluster.ViewQuery{})
 }
 
+// reportsWithin is how long a node that has just started may take to report its volumes.
+const reportsWithin = time.Minute
+
+// awaitReports returns a summary once lacksReports is false of it, or reportsWithin has passed.
+func (o *requester) awaitReports(cmd *cobra.Command, lacksReports func(cluster.View) bool) (cluster.View, error) {
+	for until := time.Now().Add(reportsWithin); ; {
+		v, err := o.summary(cmd)
+		if err != nil || !lacksReports(v) || time.Now().After(until) || !pace.Sleep(cmd.Context(), statusInterval) {
+			return v, err
+		}
+	}
+}
+
 func (o *requester) query(cmd *cobra.Command, q cluster.ViewQuery) (cluster.View, error) {
 	c, err := o.client(cmd.Context())
 	if err != nil {

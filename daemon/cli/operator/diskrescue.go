@@ -73,7 +73,7 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesAny bool) e
 		return err
 	}
 	defer lock.Close()
-	v, err := o.awaitReports(cmd)
+	v, err := o.awaitReports(cmd, cluster.View.AwaitsReports) // an interrupted rescue may have just restarted a disk
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (o *diskRequester) rescue(cmd *cobra.Command, path string, takesAny bool) e
 	var failures error
 	if hasOutdated := o.tellOfOutdated(cmd, copies); (hasOutdated || len(isDamaged) > 0) && !takesAny {
 		copies = slices.DeleteFunc(copies, func(c cluster.FormerCopy) bool { return c.Outdated || isDamaged[c] })
-		failures = command.UsageError("the outdated or damaged copies were not taken; if a disk with better ones can be read, mount that instead, and see the status again, " +
+		failures = command.NeedsYes("the outdated or damaged copies were not taken; if a disk with better ones can be read, mount that instead, and see the status again, " +
 			"since it is not taken afterwards; otherwise add --yes")
 	}
 	working := slices.DeleteFunc(a.Members(), cluster.HostDisk.IsFaulty)
@@ -136,16 +136,6 @@ func nothingToRescue(path string) error {
 	return fmt.Errorf("%s is not known to have data that a rescue can take back, since that takes only whole volumes and shards which the store lacks. "+
 		"If objects of S3 are lost, it may still have their bytes: run weedd s3 salvage --from %s. Files by id are read from there with weedd volume export. "+
 		"weedd status names each disk that still needs a rescue; if it names another with the same data, unmount that one first", path, dir)
-}
-
-// awaitReports returns a view in which the leader can name the needed copies. An interrupted rescue may have just restarted a disk.
-func (o *diskRequester) awaitReports(cmd *cobra.Command) (cluster.View, error) {
-	for until := time.Now().Add(rescueWithin); ; {
-		v, err := o.summary(cmd)
-		if err != nil || !v.AwaitsReports() || time.Now().After(until) || !pace.Sleep(cmd.Context(), statusInterval) {
-			return v, err
-		}
-	}
 }
 
 // copiesToTake returns the needed copies at path, and what their volumes need from other disks, since shards help only together.

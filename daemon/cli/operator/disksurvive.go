@@ -56,6 +56,9 @@ func (o *diskRequester) checkSurviveTwo(cmd *cobra.Command) (diskset.Answer, err
 	if err != nil {
 		return a, err
 	}
+	if _, err := o.awaitReports(cmd, cluster.View.AwaitsReports); err != nil {
+		return a, err
+	}
 	v, err := o.query(cmd, cluster.ViewQuery{Limit: cluster.NoLimit})
 	switch {
 	case err != nil:
@@ -69,7 +72,7 @@ func (o *diskRequester) checkSurviveTwo(cmd *cobra.Command) (diskset.Answer, err
 	case a.SurvivesTwo: // the change has begun, and had its room then
 		return a, nil
 	case v.AwaitsReports():
-		return a, errors.New("not all disks have reported their volumes yet; try again in a moment")
+		return a, errors.New("not all disks have reported their volumes; see weedd status")
 	}
 	return a, checkRoomToSurviveTwo(v)
 }

@@ -16,12 +16,14 @@ import (
 	"weedd/volume"
 )
 
-// objectCost counts the objects of S3 that have bytes in some volumes. Old versions and open uploads count.
-type objectCost struct {
+// ObjectCost counts the objects of S3 that have bytes in some volumes. Old versions and open uploads count.
+type ObjectCost struct {
 	Objects int            `json:"objects"`
 	Buckets map[string]int `json:"buckets"`
 	// Incomplete says why there may be more.
 	Incomplete string `json:"incomplete,omitempty"`
+
+	seen map[collector.Missing]bool
 }
 
 // mayLoseBytes is the fate of the objects in a volume that goes on with one of its copies.
@@ -37,13 +39,20 @@ func touchesS3(out cluster.Outcome) bool {
 
 // findObjectCost counts the objects of S3 that have bytes in the volumes. If the metadata does not
 // answer within the command's timeout, the result says that it is incomplete.
-func (o *requester) findObjectCost(cmd *cobra.Command, ids []volume.ID) *objectCost {
+func (o *requester) findObjectCost(cmd *cobra.Command, ids []volume.ID) *ObjectCost {
 	ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)
 	defer cancel()
-	cost := &objectCost{Buckets: map[string]int{}}
-	if err := cost.count(ctx, o.masters, cmd, ids); ctx.Err() != nil {
+	cost := CountObjects(ctx, o.masters, ids)
+	if ctx.Err() != nil {
 		cost.Incomplete = fmt.Sprintf("the metadata was not read within %v; try a longer --timeout", o.timeout)
-	} else if err != nil {
+	}
+	return cost
+}
+
+// CountObjects counts the objects of S3 that have bytes in the volumes, as far as it gets.
+func CountObjects(ctx context.Context, masters []string, ids []volume.ID) *ObjectCost {
+	cost := &ObjectCost{Buckets: map[string]int{}}
+	if err := cost.count(ctx, masters, ids); err != nil {
 		cost.Incomplete = err.Error()
 	}
 	return cost
@@ -51,41 +60,42 @@ func (o *requester) findObjectCost(cmd *cobra.Command, ids []volume.ID) *objectC
 
 // count asks the masters, step by step, which objects would lack a blob without the volumes, and
 // counts each object once.
-func (c *objectCost) count(ctx context.Context, masters []string, cmd *cobra.Command, ids []volume.ID) error {
+func (c *ObjectCost) count(ctx context.Context, masters []string, ids []volume.ID) error {
 	flags := command.AdminFlags{Masters: masters}
-	admin, err := flags.Connect(ctx, cmd.ErrOrStderr())
+	admin, err := flags.Connect(ctx, command.EnvOf(ctx).Stderr)
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
-	seen := map[collector.Missing]bool{}
 	for _, id := range ids {
 		for at := (&collector.Cursor{Phase: collector.Foreseeing, Volume: id}); at != nil; {
 			var step collector.Step
 			if err := admin.Post(ctx, s3admin.CheckPath, at, &step); err != nil {
 				return err
 			}
-			for _, m := range step.Missing {
-				if object := (collector.Missing{Bucket: m.Bucket, Key: m.Key, Version: m.Version}); !seen[object] {
-					seen[object] = true
-					c.Objects++
-					c.Buckets[m.Bucket]++
-				}
-			}
+			c.Add(step.Missing)
 			at = step.Next
 		}
 	}
 	return nil
 }
 
-// text says what the objects lose. fate follows their number.
-func (c *objectCost) text(fate string) string {
-	switch {
-	case c.Objects == 0 && c.Incomplete != "":
-		return fmt.Sprintf("what this costs in objects of S3 cannot be known now: %s\n", command.EscapeLine(c.Incomplete))
-	case c.Objects == 0:
-		return "this costs no object of S3\n"
+// Add counts the objects of the blobs, unless they are counted already.
+func (c *ObjectCost) Add(blobs []collector.Missing) {
+	if c.seen == nil {
+		c.seen, c.Buckets = map[collector.Missing]bool{}, map[string]int{}
 	}
+	for _, m := range blobs {
+		if object := (collector.Missing{Bucket: m.Bucket, Key: m.Key, Version: m.Version}); !c.seen[object] {
+			c.seen[object] = true
+			c.Objects++
+			c.Buckets[m.Bucket]++
+		}
+	}
+}
+
+// ByBucket lists the numbers of the objects, as in "3 in docs, 8 in photos".
+func (c ObjectCost) ByBucket() string {
 	var buckets []string
 	for _, name := range slices.Sorted(maps.Keys(c.Buckets)) {
 		buckets = append(buckets, fmt.Sprintf("%d in %s", c.Buckets[name], name))
@@ -93,7 +103,18 @@ func (c *objectCost) text(fate string) string {
 	if more := len(buckets) - maxBucketsShown; more > 0 {
 		buckets = append(buckets[:maxBucketsShown], "others in "+volume.Count(more, "more bucket"))
 	}
-	text := fmt.Sprintf("%s of S3 (%s) %s\n", volume.Count(c.Objects, "object"), strings.Join(buckets, ", "), fate)
+	return strings.Join(buckets, ", ")
+}
+
+// text says what the objects lose. fate follows their number.
+func (c *ObjectCost) text(fate string) string {
+	switch {
+	case c.Objects == 0 && c.Incomplete != "":
+		return fmt.Sprintf("what this costs in objects of S3 cannot be known now: %s\n", command.EscapeLine(c.Incomplete))
+	case c.Objects == 0:
+		return "this costs no object of S3\n"
+	}
+	text := fmt.Sprintf("%s of S3 (%s) %s\n", volume.Count(c.Objects, "object"), c.ByBucket(), fate)
 	if c.Incomplete != "" {
 		text += fmt.Sprintf("there may be more: %s\n", command.EscapeLine(c.Incomplete))
 	}

@@ -405,7 +405,7 @@ func (o *requester) requestWithConsent(cmd *cobra.Command, op cluster.Operation,
 	if err != nil {
 		return err
 	}
-	var cost *objectCost
+	var cost *ObjectCost
 	var note string
 	switch {
 	case !touchesS3(out):
@@ -417,7 +417,7 @@ func (o *requester) requestWithConsent(cmd *cobra.Command, op cluster.Operation,
 	}
 	result := struct {
 		cluster.Outcome
-		S3 *objectCost `json:"s3,omitempty"`
+		S3 *ObjectCost `json:"s3,omitempty"`
 	}{out, cost}
 	err = command.Print(cmd.OutOrStdout(), o.json, result, func() string { return plansText(out) + note })
 	if err == nil && !c.given {

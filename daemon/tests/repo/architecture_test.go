@@ -74,6 +74,7 @@ var layers = []layer{
 	{name: "groups of commands", closed: true, skips: node, packages: []string{
 		"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/backupcmd", "daemon/s3/admin/s3cmd",
 	}},
+	{name: "commands that run others", packages: []string{"daemon/cli/fix"}},
 	{name: "the command line", packages: []string{"daemon/cli"}},
 	{name: "programs", closed: true, packages: []string{"daemon/weedd", "daemon/network/cabundle", "volume/volumepb/generate"}},
 	{name: "for tests", packages: []string{

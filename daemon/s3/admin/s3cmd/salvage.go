@@ -36,9 +36,9 @@ const parallelCopies = 8
 
 type salvageOptions struct {
 	common
-	bucket, dir             string
-	from                    []string
-	dryRun, skipMissingKeys bool
+	bucket, dir                           string
+	from                                  []string
+	dryRun, skipMissingKeys, skipRestored bool
 }
 
 func newSalvageCommand() *cobra.Command {
@@ -72,7 +72,7 @@ Run this command on a master's host, or on a host listed in access.admin.
 Exit codes: 0 if everything was copied, 1 if something could not be read or written, 2 if
 no master could answer or the command line is wrong.`,
 		Example: `  weedd s3 salvage --dry-run
-  weedd s3 salvage --bucket salvaged
+  weedd s3 salvage --bucket salvaged --skip-restored
   weedd s3 salvage --dir /mnt/usb/salvaged
   weedd s3 salvage --from /srv/data/weedd/cut`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd) },
@@ -83,6 +83,7 @@ no master could answer or the command line is wrong.`,
 	cmd.Flags().StringArrayVar(&o.from, "from", nil, "repair objects that lack data from the volume files in this `directory`; may be repeated")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list the objects, and copy nothing")
 	cmd.Flags().BoolVar(&o.skipMissingKeys, "skip-missing-keys", false, "skip objects whose encryption key the master lacks")
+	cmd.Flags().BoolVar(&o.skipRestored, "skip-restored", false, "do not copy objects that their bucket has again, with the same bytes; --dry-run still lists them")
 	return cmd
 }
 
@@ -162,6 +163,10 @@ func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salv
 	if err != nil {
 		return result, err
 	}
+	if o.skipRestored && mayLackBytes(view.S3) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Some objects of the store lack data, so the restored ones are copied too.")
+		o.skipRestored = false
+	}
 	source := salvage.Source{Lists: c.Lists, Metadata: c.S3(), OutOfReach: view.OutOfReach}
 	source.Inventory, err = c.Inventory(ctx)
 	switch {
@@ -185,6 +190,12 @@ func (o *salvageOptions) find(cmd *cobra.Command, c *admin.Cluster) (result salv
 		result.Objects[i] = salvagedObject{Object: &found.Objects[i], State: salvageFound}
 	}
 	return result, err
+}
+
+// mayLackBytes reports whether an object that is listed with the right ETag may be unreadable.
+func mayLackBytes(s3 *cluster.ViewS3) bool {
+	lost := s3.LostBlobs()
+	return lost != nil && lost.Blobs+lost.Accepted > 0
 }
 
 // checkKeys refuses to begin if an encryption key is missing, or if a bucket would store unencrypted what was encrypted.
@@ -224,6 +235,11 @@ func (o *salvageOptions) copyAll(cmd *cobra.Command, c *admin.Cluster, objects [
 	copies.SetLimit(parallelCopies)
 	for i := 0; i < len(objects) && ctx.Err() == nil; i++ {
 		copies.Go(func() error {
+			if o.skipRestored && objects[i].IsRestored(ctx, c.S3()) {
+				objects[i].State = salvagePresent
+				progress.Add(objects[i].Size)
+				return nil
+			}
 			if err := objects[i].copyTo(ctx, target, progress); err != nil {
 				return err
 			}
