@@ -3,7 +3,6 @@
 package drill
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"os"
@@ -199,7 +198,6 @@ var (
 	nodePattern    = regexp.MustCompile(`\b[0-9a-f]{16}\b`)
 	forgetPattern  = regexp.MustCompile(`weedd forget \d+`)
 	volumePattern  = regexp.MustCompile(`volume (\d+):`)
-	removePattern  = regexp.MustCompile(`weedd master remove \w+`)
 
 	fullSlotsPattern       = regexp.MustCompile(`([\d.]+):8080 has no space: [^;]* volume slots are used`)
 	recoverMetadataPattern = regexp.MustCompile(`weedd recover --names( --empty-names)?`)
@@ -219,7 +217,10 @@ func (a advice) subject() (*host, *disk) {
 
 // sure reports whether the operator has made sure that what is missing is lost: everything that
 // exists has been running for a while.
-func (a advice) sure() bool {
+func (a advice) sure() bool { return a.allRun() && a.stood >= makingSure }
+
+// allRun reports whether everything that exists runs. weedd fix hesitates by itself.
+func (a advice) allRun() bool {
 	if a.startForgotten() || time.Since(a.lastStart) < hesitation { // the advice may be from before that start
 		return false
 	}
@@ -231,13 +232,16 @@ func (a advice) sure() bool {
 			}
 		}
 	}
-	return a.stood >= makingSure
+	return true
 }
 
 // follow does what a person must do first, then types the command. It reports whether it did
 // anything.
 func (a advice) follow() bool {
 	says := func(text string) bool { return strings.Contains(a.First, text) }
+	hasRemedy := func(kinds ...cluster.RemedyKind) bool {
+		return a.Remedy != nil && slices.Contains(kinds, a.Remedy.Kind)
+	}
 	h, d := a.subject()
 	switch {
 	case a.machine != nil && strings.HasPrefix(a.Command, "weedd disk "):
@@ -252,8 +256,6 @@ func (a advice) follow() bool {
 	case a.Type == "" && strings.Contains(a.What, "does not answer") && h != nil && a.view.Leader.Address != "" && !hasMaster(a.view, cluster.NodeID(h.nodeID())):
 		// This master has never joined, so only --master names it.
 		return a.startForgotten()
-	case says("start weedd on each master's host"):
-		return a.sure() && a.typeIn(removePattern.FindString(a.First))
 	case strings.HasPrefix(a.Command, "timedatectl"):
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
 	case strings.Contains(a.What, "stop all but"):
@@ -276,22 +278,26 @@ func (a advice) follow() bool {
 		return a.sure() && a.emptyMasters()
 	case a.Type == "encryption-off":
 		return a.turnOn()
-	case a.Type == "objects-lost":
-		return a.sure() && a.repairObjects()
-	case slices.Contains(metadataLossTypes, a.Type):
-		return a.sure() && a.recoverObjects()
+	case hasRemedy(cluster.RepairObjects, cluster.SearchDisks):
+		return a.allRun() && a.repairObjects()
+	case hasRemedy(cluster.RegainMetadata):
+		return a.allRun() && a.recoverObjects()
+	case a.Type == "objects-lost", a.Type == "sweep-stopped", slices.Contains(metadataLossTypes, a.Type):
+		return false // another problem comes first
 	case (says("bring back") || says("with all their disks")) && a.mountDisks():
 		return true
+	case says("mount the disk again") && d != nil && d.unmounted:
+		return a.restartWith(h, func(*host) { d.unmounted = false })
+	case a.Remedy != nil && !hasRemedy(cluster.ExchangeDisk, cluster.UseDisk, cluster.SearchAgain):
+		return a.runFix()
 	case recoverMetadataPattern.MatchString(a.First):
 		return a.sure() && a.recoverMetadata()
 	case strings.HasPrefix(a.Command, "weedd recover"):
 		return a.sure() && a.recoverMaster()
-	case strings.HasPrefix(a.Command, "weedd takeover"):
-		return a.sure() && a.takeOver()
+	case strings.HasPrefix(a.Command, "weedd takeover"): // it has no remedy while it must wait
+		return false
 	case strings.HasPrefix(a.Command, "weedd volume check"):
 		return a.deleteDamaged()
-	case says("mount the disk again") && d != nil && d.unmounted:
-		return a.restartWith(h, func(*host) { d.unmounted = false })
 	case says("replace the disk and undo the drain") && d != nil:
 		return a.replaceDisk(h, d)
 	case says("into a host that has no files of this volume"):
@@ -337,10 +343,8 @@ func (a advice) follow() bool {
 		return a.sure() && a.keepLivingCopy()
 	case says("or choose one of the copies") && a.catalogRestored && strings.Contains(a.What, ": cookies "): // an id was issued twice (limits 2 and 9)
 		return a.sure() && a.keepLivingCopy()
-	case strings.HasPrefix(a.Command, "weedd promote") && says("add --yes"):
-		return a.promote()
-	case says("permanently lost, and add --yes"):
-		return a.sure() && a.typeIn(a.Command+" --yes")
+	case says("permanently lost, and add --yes"): // a step comes first, so weedd fix does not offer it
+		return a.sure() && !a.hasRemedyElsewhere() && a.typeIn(a.Command+" --yes")
 	case says("stop weedd on the nodes that have a copy"):
 		return a.sure() && h != nil && a.forgetWithout(h)
 	case says("then stop weedd on their hosts"):
@@ -348,7 +352,7 @@ func (a advice) follow() bool {
 	case says("or give each volume up"):
 		return a.sure() && a.forgetRestoringVolumes()
 	case forgetPattern.MatchString(a.First):
-		return a.sure() && a.typeIn(forgetPattern.FindString(a.First)+" --yes")
+		return a.sure() && !a.hasRemedyElsewhere() && a.typeIn(forgetPattern.FindString(a.First)+" --yes")
 	case a.Command == "":
 		return false
 	}
@@ -356,17 +360,11 @@ func (a advice) follow() bool {
 	return true
 }
 
-// promote gives up the copies in sync of one volume. The status names one volume after the other, and an operator who has
-// just made sure that the hosts are lost does not do so again for each.
-func (a advice) promote() bool {
-	if time.Since(a.promotedAt) < makingSure {
-		a.stood = makingSure
-	}
-	if !a.sure() {
-		return false
-	}
-	a.promotedAt = time.Now()
-	return a.typeIn(a.Command + " --yes")
+// hasRemedyElsewhere reports whether weedd fix can give up a node or copies for another problem, which may end this one.
+func (a advice) hasRemedyElsewhere() bool {
+	return slices.ContainsFunc(a.view.Problems, func(p cluster.ViewProblem) bool {
+		return p.Remedy != nil && (p.Remedy.Kind == cluster.GiveUpNodes || p.Remedy.Kind == cluster.GiveUpCopies)
+	})
 }
 
 // namedCopy returns the path without extension of the first file on d that the problem names; "" for none.
@@ -405,8 +403,7 @@ func (a advice) healthyDrains() cluster.View {
 	return view
 }
 
-// startHost starts the host that the status asks for. If that no longer exists, the operator
-// follows "A lost host" of EMERGENCIES.md.
+// startHost starts the host that the status asks for. If that no longer exists, the operator runs weedd fix.
 func (a advice) startHost() bool {
 	h := a.hostAt(a.On)
 	if a.On == "" {
@@ -415,27 +412,13 @@ func (a advice) startHost() bool {
 	if a.Type == "master-down" && h != nil && !h.master { // a volume server has its address by now
 		h = nil
 	}
-	switch {
-	case h != nil && h.process == nil:
+	if h != nil && h.process == nil {
 		a.journal.note("start %s", h)
 		h.start()
 		a.lastStart = time.Now()
-	case h != nil || a.view.Leader.Address == "" || !a.sure():
-		return false
-	case a.Type == "master-down":
-		a.typeIn("weedd master remove " + cmp.Or(a.downID(), strings.Fields(a.What)[1]))
-	default:
-		a.typeIn("weedd drain " + cmp.Or(a.downID(), a.On+":8080"))
+		return true
 	}
-	return true
-}
-
-// downID returns the id of the node that is down, which the status shows if its address is not enough.
-func (a advice) downID() string {
-	if a.Type == "node-down" || a.Type == "master-down" {
-		return nodePattern.FindString(a.First + " " + a.What)
-	}
-	return nodePattern.FindString(a.First) // What may name any copy of a volume
+	return h == nil && a.Remedy != nil && a.runFix()
 }
 
 // pauseAddedMasters lets as many masters as the story began with found a new cluster. They do so by
@@ -570,7 +553,7 @@ func (a advice) mountDisks() (any bool) {
 	return any
 }
 
-// replaceDisk follows "A lost disk" of EMERGENCIES.md. That waits for the repairs, which
+// replaceDisk follows "A lost disk" of BY-HAND.md. That waits for the repairs, which
 // the host's other disks can take.
 func (a advice) replaceDisk(h *host, d *disk) bool {
 	others := slices.ContainsFunc(h.disks, func(other *disk) bool { return other != d && !other.dead })
@@ -696,7 +679,7 @@ func (h *host) hasState() bool {
 	return h.master && err == nil && h.dataFile("cluster-id") != ""
 }
 
-// recoverMaster follows the help of weedd recover.
+// recoverMaster follows the help of weedd recover, where weedd fix has no remedy, as after a rollback.
 func (a advice) recoverMaster() bool {
 	chosen := a.hostAt(a.On)
 	if chosen == nil {
@@ -767,38 +750,18 @@ func (a advice) recoverOn(h *host, flags ...string) (stderr string) {
 	if code != 0 {
 		return stderr
 	}
+	a.noteRecovery(h, args, preview, string(stdout))
+	return ""
+}
+
+// noteRecovery tells the checks of a recovery that has succeeded.
+func (a advice) noteRecovery(h *host, args []string, preview, output string) {
 	if slices.Contains(args, "--empty-names") {
 		h.lacksMetadata = true
 	} else {
-		a.checkDropsAreTold(h, preview, string(stdout))
+		a.checkDropsAreTold(h, preview, output)
 	}
 	h.doomedUploads = 0
 	a.site.holdMirror(false)
 	a.allowForgetting(h.metadataKeptUntil())
-	return ""
-}
-
-// takeOver runs weedd takeover, unless a master of the earlier cluster still has its state.
-func (a advice) takeOver() bool {
-	if a.view.Leader.Address == "" && slices.ContainsFunc(a.view.Problems, func(p cluster.ViewProblem) bool { return strings.HasPrefix(p.Command, "weedd recover") }) {
-		return false
-	}
-	if h := a.hostAt(a.On); h != nil {
-		if strings.Contains(a.takeOverAt(h), "of them, repeat weedd takeover") {
-			a.pauseAddedMasters()
-		}
-		return true
-	}
-	args := []string{"takeover", "--yes", "--wait", "10s"}
-	if a.operator.run(args...) {
-		return true
-	}
-	// Copies were destroyed, or never made. What the running hosts have counts all the same.
-	for _, h := range a.hosts {
-		if h.server {
-			args = append(args, "--without", h.ip.String())
-		}
-	}
-	a.operator.run(args...)
-	return true
 }

@@ -162,6 +162,7 @@ func slowDisk(w *world, h *host, s step) {
 // It is no fault: requests may take longer, but none may fail, and no node may warn.
 func slowAllDisks(w *world, _ *host, s step) {
 	setAll := func(slower float64) {
+		w.hasSlowDisks.Store(slower > 0)
 		for _, h := range w.hosts {
 			for _, d := range h.disks {
 				d.hard = nil

@@ -178,7 +178,7 @@ func (h *host) start() {
 	}
 	if h.w.shape.small {
 		o.MinFree = smallMinFree
-		if h.w.shape.machine && h.w.shape.trash > 0 { // or its tiny volumes would be mostly padding (limit 21)
+		if h.w.shape.machine && h.w.shape.trash > 0 { // or the planner would count its tiny volumes mostly as padding
 			o.ShardBlock = smallShardBlock
 		}
 	}

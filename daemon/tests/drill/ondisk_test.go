@@ -261,6 +261,13 @@ func (s stored) holds(id volume.FileID, contents ...content) bool {
 	return slices.Contains(contents, gone) && (with < 0 || without > with)
 }
 
+// hasTooFewShards reports whether the disks have only shards of a volume, and too few to read it.
+func (s stored) hasTooFewShards(id volume.ID) bool {
+	hasShards := func(c *storedCopy) bool { return c.shards != nil }
+	isReadable := func(c *storedCopy) bool { return len(c.latest) > 0 && len(c.latest[0]) > 0 }
+	return slices.ContainsFunc(s[id], hasShards) && !slices.ContainsFunc(s[id], isReadable)
+}
+
 // contents returns what all records hold, and in which volumes.
 func (s stored) contents() map[content]volume.ID {
 	all := map[content]volume.ID{}

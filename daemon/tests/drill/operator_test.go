@@ -87,6 +87,18 @@ func (o *operator) status(flags ...string) (view cluster.View, healthy bool) {
 
 func (o *operator) statusAt(masters []string, flags ...string) (view cluster.View, healthy bool) {
 	stdout, stderr, code := o.exec(nil, append([]string{"status", "--json", "--master", strings.Join(masters, ",")}, flags...)...)
+	return o.noteStatus(stdout, stderr), code == 0
+}
+
+// noteSaid counts a text among those that the operator has read.
+func (o *operator) noteSaid(text string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.said[text] = true
+}
+
+// noteStatus reads the output of weedd status --json.
+func (o *operator) noteStatus(stdout []byte, stderr string) (view cluster.View) {
 	if len(stdout) > 0 {
 		o.w.must(json.Unmarshal(stdout, &view))
 	}
@@ -101,7 +113,7 @@ func (o *operator) statusAt(masters []string, flags ...string) (view cluster.Vie
 			o.w.journal.note("status: %s", text)
 		}
 	}
-	return view, code == 0
+	return view
 }
 
 func describe(p cluster.ViewProblem) string {

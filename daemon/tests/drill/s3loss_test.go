@@ -8,13 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"weedd/cluster"
 	"weedd/daemon/backup"
+	"weedd/daemon/cli/fix"
 	"weedd/daemon/s3/api/s3error"
 	"weedd/daemon/s3/metadata"
 	"weedd/daemon/s3/upkeep/collector"
@@ -24,13 +24,8 @@ import (
 // This file follows the advice after S3 has lost bytes or metadata. The operator accepts only the loss that neither a
 // backup nor the disks can undo.
 
-var (
-	restorePattern = regexp.MustCompile(`weedd restore DIR s3://( --[a-z-]+)*`)
-	salvagePattern = regexp.MustCompile(`weedd s3 salvage --bucket ([a-z0-9-]+)`)
-
-	// metadataLossTypes are the problems that tell of lost metadata.
-	metadataLossTypes = []string{"sweep-spares", "names-dropped", "s3-left-over"}
-)
+// metadataLossTypes are the problems that tell of lost metadata.
+var metadataLossTypes = []string{"sweep-spares", "names-dropped", "s3-left-over"}
 
 // hasWholeMetadata reports whether all masters have the metadata, and no error comes first.
 func (a advice) hasWholeMetadata() bool {
@@ -46,55 +41,48 @@ func (a advice) checkNotHealthy() {
 	}
 }
 
-// repairObjects follows the advice for objects that lack bytes.
+// repairObjects runs weedd fix for objects that lack bytes.
 func (a advice) repairObjects() bool {
-	if a.view.S3 == nil || !a.view.S3.IsWhole() {
+	f := a.fix()
+	if f == nil || a.view.S3 == nil || !a.view.S3.IsWhole() {
 		return false
 	}
 	b := a.backups
 	a.clients.pause()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	f.holdsBackups = true
 	a.checkNotHealthy()
 	a.files.assessTails()
 	report, _ := a.runS3Check()
 	a.checkLosses(report.MissingBlobs)
 	saved := b.readObjectsLocked(b.runs...)
 	b.passNightLocked()
-	code := a.restoreLocked()
 	a.journal.log.Expect(warnings.RecordDamaged...) // a damaged blob stays on the disk until it is collected
-	report, _ = a.runS3Check()
-	if m, found := a.findSaved(report.MissingBlobs, saved); found {
-		if code == 0 {
-			a.fail(checkAdvice, "the advised restore succeeds, and %s/%s still lacks the blob %s, which a backup has", m.Bucket, m.Key, m.Blob)
-		}
-		if _, kept := a.findSaved([]collector.Missing{m}, b.readObjectsLocked(b.runs...)); !kept {
-			a.fail(checkBackup, "%s/%s lacks the blob %s, and a prune has removed the last backup that had it", m.Bucket, m.Key, m.Blob)
-		}
-		a.journal.note("a backup had %s/%s, so its loss is not accepted", m.Bucket, m.Key)
-		return true
+	f.onQuestion = func(q fix.Question) (string, bool) {
+		return "", q.Topic == fix.MayLose && !f.mayAcceptLoss(saved)
 	}
-	a.objects.acceptedLosses += len(report.MissingBlobs)
-	return len(report.MissingBlobs) == 0 || a.typeIn(a.Command)
+	f.run()
+	f.makeRoom()
+	return true
 }
 
-// restoreLocked types the restore that the advice names, if the operator has a backup of S3.
-func (a advice) restoreLocked() (code int) {
-	if !slices.ContainsFunc(a.backups.runs, func(r *savedRun) bool { return r.Metadata != nil }) {
-		return 0
+// mayAcceptLoss reports whether no backup has had any of the objects that still lack bytes.
+func (f *fixing) mayAcceptLoss(saved []backup.Object) bool {
+	report, _ := f.runS3Check()
+	m, found := f.findSaved(report.MissingBlobs, saved)
+	if !found {
+		f.objects.acceptedLosses += len(report.MissingBlobs)
+		return true
 	}
-	line := restorePattern.FindString(a.First)
-	if line == "" {
-		a.fail(checkAdvice, "there is a backup, and the status advises no restore: %s", describe(a.ViewProblem))
+	if _, kept := f.findSaved([]collector.Missing{m}, f.backups.readObjectsLocked(f.backups.runs...)); !kept {
+		f.fail(checkBackup, "%s/%s lacks the blob %s, and a prune has removed the last backup that had it", m.Bucket, m.Key, m.Blob)
 	}
-	args := strings.Fields(strings.Replace(line, "DIR", backupDir, 1))[1:]
-	_, stderr, code := a.backups.execLocked(attempt{limit: commandLimit}, a.operator.withMasters(args...)...)
-	if a.shape.small && strings.Contains(stderr, "no space left") {
-		a.enlargeDisks()
-	} else if strings.Contains(stderr, "volume slots are used") {
-		addHost(a.world, nil, step{})
+	if f.codes["restore "+backupDir] == 0 {
+		f.fail(checkAdvice, "weedd fix asks to accept the loss of %s/%s, whose blob %s a backup has:\n%s", m.Bucket, m.Key, m.Blob, &f.output)
 	}
-	return code
+	f.journal.note("a backup had %s/%s, so its loss is not accepted", m.Bucket, m.Key)
+	return false
 }
 
 // enlargeDisks makes room for live data, or for a restore beside the blobs that no object refers to any more.
@@ -160,9 +148,10 @@ func (w *world) findSaved(missing []collector.Missing, saved []backup.Object) (_
 	return collector.Missing{}, false
 }
 
-// recoverObjects follows the advice after a loss of metadata: it restores, then salvages, and only then gives up the blobs.
+// recoverObjects runs weedd fix after a loss of metadata: it restores, then salvages, and only then gives up the blobs.
 func (a advice) recoverObjects() bool {
-	if !a.hasWholeMetadata() {
+	f := a.fix()
+	if f == nil || !a.hasWholeMetadata() {
 		return false
 	}
 	b := a.backups
@@ -170,6 +159,7 @@ func (a advice) recoverObjects() bool {
 	a.operator.running.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	f.holdsBackups = true
 	a.checkNotHealthy()
 	a.checkKeptMetadata()
 	owed := b.owedAfterLossLocked()
@@ -178,19 +168,43 @@ func (a advice) recoverObjects() bool {
 		a.allowForgetting(b.runs[i].s3.sureBefore)
 		a.team.hasLoss = true
 	}
-	if code := a.restoreLocked(); code != 0 && code != exitIncomplete {
-		return true
-	}
-	present := a.etagsByFolder()
-	for _, o := range owed {
-		if f, key := a.objects.findKey(o.Key); present[f][key] == "" {
-			a.fail(checkAdvice, "%s was in the last backup before the loss, and the advised restore has not brought it back", o.Key)
+	var salvageable map[string]string // nil until weedd fix has dealt with the backup
+	f.onCommand = func(args []string) {
+		if slices.Contains(args, "salvage") && salvageable == nil {
+			f.checkRestored(owed)
+			salvageable = a.salvageable()
 		}
 	}
-	if a.salvage() {
-		a.typeIn(a.Command + map[bool]string{true: " --yes"}[strings.HasPrefix(a.Command, "weedd collection delete")])
+	f.onQuestion = func(q fix.Question) (string, bool) {
+		if q.Topic == fix.IsNoSalvageOn && len(f.codes) > 0 {
+			a.fail(checkAdvice, "weedd fix has brought objects back, and offers to delete:\n%s", &f.output)
+		}
+		return "", q.Topic == fix.IsNoSalvageOn
+	}
+	f.run()
+	f.makeRoom()
+	if salvageable != nil && f.checkSalvage(salvageable) {
+		a.deleteRest()
 	}
 	return true
+}
+
+func (f *fixing) checkRestored(owed []backup.Object) {
+	present := f.etagsByFolder()
+	for _, o := range owed {
+		if folder, key := f.objects.findKey(o.Key); present[folder][key] == "" {
+			f.fail(checkAdvice, "%s was in the last backup before the loss, and weedd fix has not brought it back:\n%s", o.Key, &f.output)
+		}
+	}
+}
+
+// deleteRest runs weedd fix again, and declines what the first run has done.
+func (a advice) deleteRest() {
+	if f := a.fix(); f != nil {
+		f.holdsBackups = true
+		f.onQuestion = func(q fix.Question) (string, bool) { return "", q.Topic == fix.MayRestore || q.Topic == fix.MaySalvage }
+		f.run()
+	}
 }
 
 // checkKeptMetadata holds the metadata to what it had to keep, before a restore hides what it has lost.
@@ -229,22 +243,18 @@ func (b *backups) owedAfterLossLocked() []backup.Object {
 	return nil
 }
 
-// salvage types the advised command, checks what it has found, and removes its bucket. It reports whether the operator
-// may now give up the blobs.
-func (a advice) salvage() bool {
-	advised := salvagePattern.FindStringSubmatch(a.First)
-	if advised == nil {
-		a.fail(checkAdvice, "the status advises to give up blobs, and not to salvage them: %s", describe(a.ViewProblem))
-	}
-	owed, bucket := a.salvageable(), advised[1]
-	stdout, stderr, code := a.operator.exec(nil, a.operator.withMasters(strings.Fields(advised[0])[1:]...)...)
-	a.journal.note("$ %s\n%s%sexit code %d", advised[0], stdout, stderr, code)
-	if strings.Contains(stderr, "lacks the encryption key") { // the status knows only the encryption keys of blobs that an object refers to
+// checkSalvage checks what a run has salvaged, and removes its bucket. It reports whether the operator may now give up
+// the blobs.
+func (f *fixing) checkSalvage(owed map[string]string) bool {
+	const bucket = "salvaged"
+	a, output := f.advice, f.output.String()
+	if strings.Contains(output, "lacks the encryption key") { // the status knows only the encryption keys of blobs that an object refers to
 		a.handOutKeys(a.encryption.lines...)
 		return false
 	}
-	succeeded := code == 0
-	if !succeeded && strings.Contains(stderr, "with --dir") {
+	code, hasRun := f.codes["s3 salvage"]
+	succeeded := hasRun && code == 0 || strings.Contains(output, "No forgotten object was found.") && !strings.Contains(output, "not searched")
+	if !succeeded && strings.Contains(output, "with --dir") {
 		succeeded = a.salvageIntoDirectory(owed)
 	}
 	var copies []metadata.Deletion

@@ -13,10 +13,12 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"weedd/daemon/s3/access/signature"
 	"weedd/daemon/s3/api/s3error"
+	"weedd/volume/base/progress"
 )
 
 // This file sends one request of S3, once.
@@ -90,6 +92,7 @@ func (r s3Response) String() string {
 type s3Sender struct {
 	http *http.Client
 	now  func() time.Time
+	slow *atomic.Bool // see slowAllDisks
 }
 
 func newS3Sender(w *world) s3Sender {
@@ -102,7 +105,7 @@ func newS3Sender(w *world) s3Sender {
 		return conn, nil
 	}
 	transport := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 8, IdleConnTimeout: 20 * time.Second, DisableCompression: true}
-	return s3Sender{&http.Client{Transport: transport, Timeout: 15 * time.Second}, w.now}
+	return s3Sender{&http.Client{Transport: transport, Timeout: 15 * time.Second}, w.now, &w.hasSlowDisks}
 }
 
 func (s s3Sender) send(gateway string, q s3Request) (r s3Response) {
@@ -120,7 +123,11 @@ func (s s3Sender) send(gateway string, q s3Request) (r s3Response) {
 	if as := cmp.Or(q.as, appKey); as != noKey {
 		signature.Signer{AccessKey: as.accessKey, Secret: as.secret}.Sign(request, s.now())
 	}
-	response, err := s.http.Do(request)
+	client := *s.http
+	if s.slow.Load() { // so that the promise decides how long is too long
+		client.Timeout += progress.MaxPatience
+	}
+	response, err := client.Do(request)
 	if err != nil {
 		return s3Response{err: err}
 	}

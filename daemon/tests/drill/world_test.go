@@ -50,9 +50,10 @@ type world struct {
 	chapter   chapter
 	skipped   atomic.Int64 // by how much all clocks are ahead of fake time
 
+	hasSlowDisks atomic.Bool
+
 	pausesOfMasters int       // see pauseAddedMasters
 	lastStart       time.Time // when the operator has last started a host
-	promotedAt      time.Time // when the operator has last promoted a copy
 
 	masterRestoredAt   time.Time // the last time
 	catalogRestored    bool      // the only master was restored, or one while another was down and none was up to date (limit 2)
