@@ -148,6 +148,8 @@ func inCodingStore(t *testing.T, s codingStore, test func(a *application), chang
 	daemontest.Run(t, func(t *testing.T) {
 		a := s.start(t, change...)
 		a.retries = 9 // as rclone has
+
+		a.c.Expect("compaction abandoned") // for lack of room, and then repeated (limit 21)
 		test(a)
 	})
 }

@@ -30,7 +30,7 @@ import (
 
 // looking has the command lines that only look, with their exit codes. FID is a file, and VOLUME its volume.
 var looking = map[string]int{
-	"status": 0, "status --whole": 0, "events": 0, "alerts test": 1, "explain VOLUME": 0, "ls": 0, "ls s3://photos": 0, "get FID -": 0, "stat FID": 0,
+	"status": 0, "status --whole": 0, "fix": 0, "events": 0, "alerts test": 1, "explain VOLUME": 0, "ls": 0, "ls s3://photos": 0, "get FID -": 0, "stat FID": 0,
 	"balance --dry-run": 0, "repair --dry-run": 0, "code VOLUME --undo --dry-run": 0, "replication pics": 0, "replication pics 000 --dry-run": 0,
 	"takeover --dry-run": 0, "forget VOLUME": 1, "merge VOLUME": 1, "promote VOLUME nobody": 1, "collection delete pics": 2, "finalize": 2,
 	"backup /b": 0, "restore /b --dry-run": 0, "restore /b s3://photos --keys --dry-run": 0,

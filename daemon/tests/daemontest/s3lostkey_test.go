@@ -19,8 +19,8 @@ import (
 )
 
 // emergency returns a section of the page of emergencies.
-func emergency(t *testing.T, heading string) string {
-	page, err := os.ReadFile("../../docs/guide/EMERGENCIES.md")
+func emergency(t *testing.T, name, heading string) string {
+	page, err := os.ReadFile("../../docs/" + name)
 	_, section, found := strings.Cut(string(page), "\n## "+heading+"\n")
 	if !found {
 		t.Fatalf("there is no section %q: %v", heading, err)
@@ -88,7 +88,7 @@ func TestTheGuideForALostKeyBringsBackWhatTheLastReadableBackupHas(t *testing.T)
 			h.admin(0, "target add hook --webhook http://hook.test/in")
 		})
 		status := d.await(wholeLine, 1, "an encryption key is missing, 1 error", "no master that is up has the active encryption key "+lost, "is no longer good", "(needs a missing key)")
-		guide := emergency(t, regexp.MustCompile(`follow "(.*)" in EMERGENCIES.md`).FindStringSubmatch(status)[1])
+		guide := emergency(t, "guide/EMERGENCIES.md", regexp.MustCompile(`follow "(.*)" in EMERGENCIES.md`).FindStringSubmatch(status)[1])
 
 		for range 2 {
 			h.run(0, h.backupLine()+" --keep-last 1", "needs the encryption key "+lost, "does not count as good")
@@ -180,7 +180,7 @@ func TestTheGuideTurnsEncryptionOnAgainAfterATakeover(t *testing.T) {
 		h.c.Encrypt(daemontest.KeyA)
 		h.s3("PUT", "/photos/cat", "a cat")
 		h.loseMasters()
-		h.obey(0, emergency(t, "All masters have lost their state"), "s3 encryption")
+		h.obey(0, emergency(t, "reference/BY-HAND.md", "All masters have lost their state"), "s3 encryption")
 		if active := h.summary().ActiveKey; active != daemontest.KeyA.ID() {
 			t.Errorf("the active key is %q", active)
 		}

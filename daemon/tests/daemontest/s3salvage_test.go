@@ -288,6 +288,29 @@ func TestASalvageSaysWhatItCannotReadAndGoesOnAfterAnInterruption(t *testing.T) 
 	})
 }
 
+func TestASalvageSkipsARestoredObjectOnlyWhileNoObjectLacksData(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newSalvageHost(t, 1)
+		h.s3("PUT", "/photos/a", "kept")
+		h.giveUpMetadata()
+		h.s3("PUT", "/photos", "")
+		h.s3("PUT", "/photos/a", "kept")
+		dir := daemontest.TempDir(t)
+		h.salvage(0, "--skip-restored --dir "+dir, "1 present already")
+		wantCopies(t, filesBelow(t, dir), nil)
+
+		n, d := h.node(), s3Desk{h.c}
+		id := h.ask(metadata.Query{BlobRows: new(metadata.BlobRows)}).BlobRows[0].Blob.ID.Volume
+		n.Stop()
+		removeCopy(n, id)
+		n.Start()
+		d.await("weedd forget --yes "+id.String(), 0)
+		h.c.AwaitProblemOfType("objects-lost")
+		h.salvage(0, "--skip-restored --dir "+dir, "the restored ones are copied too")
+		wantCopies(t, filesBelow(t, dir), map[string]string{"photos/a": "kept"})
+	})
+}
+
 // Without masters and without S3, the disks are still enough.
 func TestObjectsAreSalvagedAfterATakeover(t *testing.T) {
 	runParallel(t, func(t *testing.T) {

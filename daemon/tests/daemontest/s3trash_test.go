@@ -3,6 +3,7 @@ package daemontest_test
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -389,5 +390,55 @@ func TestTheStatusPromisesNoRoomFromTrashThatLacksACopy(t *testing.T) {
 		a.awaitProblem("disk-full", "cannot be freed while a copy is down")
 		a.c.Nodes[1].Start()
 		a.awaitUpload()
+	})
+}
+
+// withDeadThirdDisk fills a store to a percentage, deletes a percentage of the oldest objects at random, and kills a
+// disk. oldest is a percentage too. Two disks have no place for the shards of a third, so those stay missing.
+func withDeadThirdDisk(t *testing.T, filled, deleted, oldest int, test func(a *application)) {
+	inCodingStore(t, codingStore{3, 8}, func(a *application) {
+		a.c.Expect(slices.Concat(warnings.Died, warnings.DiskTrouble)...)
+		a.add(int(a.settledView().Space.Usable) * filled / 100 / a.object)
+		a.settledView()
+		candidates := len(a.stored) * oldest / 100
+		victims := rand.New(rand.NewPCG(1, 2)).Perm(candidates)[:candidates*deleted/100]
+		for _, i := range victims {
+			a.remove(i)
+		}
+		a.c.Nodes[len(a.c.Nodes)-1].Kill()
+		time.Sleep(10 * time.Second)
+		a.expectShare("of the deleted objects is in the trash", trashOf(a.c).Objects, int64(len(victims)), 0.99)
+		test(a)
+		a.checkObjects()
+	}, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter, cfg.S3.TrashFor = time.Hour, 2*time.Hour }) // so only waiting uploads hurry
+}
+
+func TestTrashGivesWayToUploadsAsSoonAsADiskIsDead(t *testing.T) {
+	skipIfShort(t)
+	for _, filled := range []int{60, 85} { // mostly in copies, and mostly in shards
+		t.Run(fmt.Sprint(filled), func(t *testing.T) {
+			withDeadThirdDisk(t, filled, 80, 100, func(a *application) {
+				if a.add(codingDisk * 3 / 10 / a.object) {
+					v, _ := a.c.View()
+					a.t.Fatalf("an upload was refused: %+v, %+v", v.S3.Contents.Trash, v.Problems)
+				}
+			})
+		})
+	}
+}
+
+func TestTrashThatCannotFreeRoomBesideADeadDiskStays(t *testing.T) {
+	skipIfShort(t)
+	// The newest objects are still in copies. Where both have survived, trash frees some room, and so rightly goes on.
+	withDeadThirdDisk(t, 85, 35, 80, func(a *application) {
+		before := trashOf(a.c)
+		for i, refusals := int(a.uploads), 0; refusals < 30; i++ {
+			if a.put(i) != nil {
+				refusals++
+				time.Sleep(time.Second)
+			}
+		}
+		a.awaitProblem("disk-full", "cannot be freed while a copy is down")
+		a.expectShare("of the trash has stayed", trashOf(a.c).Bytes, before.Bytes, 0.4)
 	})
 }

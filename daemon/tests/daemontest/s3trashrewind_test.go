@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/daemon/config"
+	"weedd/daemon/s3/access/rights"
 	"weedd/daemon/s3/api/s3rules"
 	"weedd/daemon/s3/metadata"
 )
@@ -117,6 +118,34 @@ func TestAnAccidentIsUndoneFromTheTrash(t *testing.T) {
 	}
 }
 
+func TestARewindWarnsOfAPublicBucket(t *testing.T) {
+	t.Parallel()
+	const open = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::photos/*"}]}`
+	for by, c := range map[string]struct {
+		opening, closing metadata.UpdateBucket
+		advice           string
+	}{
+		"policy": {metadata.UpdateBucket{Policy: new(open)}, metadata.UpdateBucket{Policy: new("")}, "aws s3api delete-bucket-policy --bucket photos"},
+		"acl":    {metadata.UpdateBucket{ACL: new(rights.PublicReadWrite)}, metadata.UpdateBucket{ACL: new(rights.Private)}, "weedd s3 bucket set photos --acl private"},
+	} {
+		t.Run(by, func(t *testing.T) {
+			runParallel(t, func(t *testing.T) {
+				h, warning := newAccidentHost(t, metadata.Unversioned), "WARNING: the bucket is PUBLIC by its "+by
+				h.update("photos", c.opening)
+				h.deleteAllVersions()
+				apply := lastRewind(t, h.run(0, h.rewindLine(), warning, c.advice))
+				h.run(0, apply, "changed 3 keys", warning, c.advice)
+
+				h.update("photos", c.closing)
+				h.deleteAllVersions()
+				if said := h.run(0, h.rewindLine(), "would change 3 keys"); strings.Contains(said, "PUBLIC") {
+					t.Errorf("the bucket is closed, but the preview says:\n%s", said)
+				}
+			})
+		})
+	}
+}
+
 var printedBucketAdd = regexp.MustCompile(`(?m)^  weedd (s3 bucket add .*)$`)
 
 func TestADeletedBucketIsRewoundButNotByWhoeverTakesItsName(t *testing.T) {
@@ -148,6 +177,27 @@ func TestADeletedBucketIsRewoundButNotByWhoeverTakesItsName(t *testing.T) {
 		h.run(0, printedBucketAdd.FindStringSubmatch(said)[1])
 		h.run(0, lastRewind(t, said), "changed 3 keys")
 		h.wantObjects(h.good)
+	})
+}
+
+func TestNoOwnerIsSuggestedForTheTrashOfSeveral(t *testing.T) {
+	runParallel(t, func(t *testing.T) {
+		h := newAccidentHost(t, metadata.Unversioned)
+		h.deleteAllVersions()
+		h.s3("DELETE", "/photos", "")
+		thief := h.c.AddS3Key("thief")
+		for range 2 {
+			time.Sleep(time.Second)
+			for _, request := range []string{"PUT /photos", "PUT /photos/bait", "DELETE /photos/bait", "DELETE /photos"} {
+				method, target, _ := strings.Cut(request, " ")
+				if status, body, err := h.node().S3(thief, method, target, nil); err != nil || status >= 300 {
+					t.Fatalf("%s: %d %s %v", request, status, body, err)
+				}
+			}
+			if said := h.run(0, h.rewindLine(), "s3 bucket add photos"); strings.Contains(said, "--owner") {
+				t.Fatal(said)
+			}
+		}
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"go/token"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -393,7 +394,7 @@ func twoMastersReplaced(p *patient) {
 	}
 	recovery := p.told("waiting does not help")
 	for range 6 { // any master may answer
-		if again := p.told("no master leads"); again != recovery {
+		if again := p.told("no master leads"); !reflect.DeepEqual(again, recovery) {
 			p.t.Fatalf("one master says %+v, and another %+v", recovery, again)
 		}
 	}

@@ -135,6 +135,7 @@ func TestE2E(t *testing.T) {
 	run("weedd server admits no other node without a key", stayingAlone)
 	run("a host with disks grows to three hosts", growing)
 	run("one disk with a master is enough to recover", recoveringOnDisks)
+	run("weedd fix replaces one disk, and then two", fixingDisks)
 	run("a host with several disks has one scrape, one audit log and one set of ports", disksActAsOne)
 	run("a host with several disks keeps shards, and its backup fills an ordinary store", disksKeepShards)
 	run("a host with disks keeps its replication through a restore", restoringOnDisks)

@@ -145,7 +145,24 @@ func (h sizedHost) fillAndMeasure() fullStore {
 		full.descriptors += len(must(os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid)))(h.t))
 	}
 	h.t.Logf("full with %d MiB in %d volumes, %d descriptors and %d MiB of memory", full.bytes>>20, full.volumes, full.descriptors, full.memory>>20)
+	h.logUseOfDisks()
 	return full
+}
+
+// logUseOfDisks says where the bytes are that objects do not take.
+func (h sizedHost) logUseOfDisks() {
+	v := must(view(h.t.Context(), h.node))(h.t)
+	var all cluster.Sum
+	for _, vol := range v.Volumes {
+		all.Add(vol.Sum())
+	}
+	h.t.Logf("the volumes have %d MiB, %d of them garbage, and take %d MiB", all.Size>>20, all.Garbage>>20, all.Physical>>20)
+	for _, n := range v.Nodes {
+		for _, d := range n.Disks {
+			inVolumes, _ := exec.Command("du", "-sm", d.Dir).Output()
+			h.t.Logf("%d MiB used, %d free, %d of them kept for compactions; MiB in volumes: %s", (d.AllB-d.FreeB)>>20, d.FreeB>>20, d.KeptB>>20, inVolumes)
+		}
+	}
 }
 
 // A repository has restic's backups of a directory with random files.
