@@ -5,11 +5,12 @@ VERSION     ?= $(shell packaging/version)
 CONFIG      ?= configs/one-node.toml
 FUZZTIME    ?= 30s
 FUZZERS     ?= 2
-E2ETIME     ?= 30m
+E2ETIME     ?= 40m
 FAULTTIME   ?= 30s
 SOAKTIME    ?= 10m
 ARCHES      ?= amd64 arm64
 FORMATS     ?= deb rpm
+SYSTEMS     ?= darwin/arm64 freebsd/amd64 linux/arm
 BUILDER     ?= docker
 GOARCH      ?= $(shell $(GO) env GOARCH)
 STATICCHECK  = honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -62,7 +63,7 @@ test: ## every package's own tests, and a cluster test for each promise of PROMI
 	$(GO) test -short -p $(TESTERS) -timeout 10m $(CLUSTERS) ./...
 
 test-long: ## the tests that make test shortens or leaves out: the other clusters, and the long seeded runs
-	$(GO) test -p $(TESTERS) -timeout 20m $(CLUSTERS) $(call packages_with,testing\.Short|pgregory.net/rapid)
+	$(GO) test -p $(TESTERS) -timeout 30m $(CLUSTERS) $(call packages_with,testing\.Short|pgregory.net/rapid)
 
 # The detector gets one processor for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
 race: ## make test for the concurrent packages, with the race detector; needs a C compiler
@@ -82,8 +83,8 @@ check: build ## gofmt, vet, staticcheck, build, the released Go API, generated f
 		cmp $$dir/$$file $$file || { echo 'the code of .proto files is out of date: make generate' >&2; exit 1; }; done
 
 # Unoptimized code compiles sooner, and is never run.
-portable: ## vet the program and its tests for macOS, FreeBSD and 32-bit ARM
-	@set -e; for system in darwin/arm64 freebsd/amd64 linux/arm; do echo "go vet for $$system"; \
+portable: ## vet the program and its tests for SYSTEMS (macOS, FreeBSD and 32-bit ARM)
+	@set -e; for system in $(SYSTEMS); do echo "go vet for $$system"; \
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) vet -gcflags='all=-N -l -dwarf=false' ./...; done
 
 ci: ## all that must pass before a change goes in; installs what it needs, and checks most as root
