@@ -26,6 +26,9 @@ type watchLab struct {
 	decided  cluster.Signal
 	listings atomic.Int64
 	accepted int64 // the blobs that expectLost expects as such
+
+	hasOneCopy   bool // so has each volume, and it is full
+	entriesError error
 }
 
 func (w *watchLab) Doubt(ctx context.Context) (doubt string, damaged map[volume.FileID]bool, _ error) {
@@ -33,14 +36,19 @@ func (w *watchLab) Doubt(ctx context.Context) (doubt string, damaged map[volume.
 	return doubt, damaged, nil
 }
 
-func (w *watchLab) Entries(context.Context) (map[volume.ID]volume.Entry, error) {
-	entries := map[volume.ID]volume.Entry{}
+func (w *watchLab) Entries(context.Context) (entries map[volume.ID]volume.Entry, err error) {
+	entries = map[volume.ID]volume.Entry{}
 	w.change(func() {
 		for id := range w.files {
-			entries[id] = volume.Entry{Epoch: 1 + w.epochs[id], State: volume.StateOpen}
+			e := volume.Entry{Epoch: 1 + w.epochs[id], State: volume.StateOpen}
+			if w.hasOneCopy {
+				e.State, e.InSync = volume.StateFull, make([]volume.Holder, 1)
+			}
+			entries[id] = e
 		}
+		err = w.entriesError
 	})
-	return entries, nil
+	return entries, err
 }
 
 func (w *watchLab) Keys(ctx context.Context, id volume.ID, from volume.Key) (blobpeer.KeyPage, error) {
@@ -157,6 +165,19 @@ func TestALostBlobThatGetsItsRowSoonAfterTheCheckIsFoundSoon(t *testing.T) {
 		w.expectLost(time.Second, 0, 0, "after the loss")
 		l.put("late", underWay)
 		w.expectLost(30*time.Second, 1, 1, "after the upload")
+	})
+}
+
+func TestAVolumeWithOneCopyIsCheckedAfterADoubtHoweverLate(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		blobs := l.put("object", l.store(1))
+		w := startWatching(l)
+		w.change(func() { w.hasOneCopy = true })
+		w.expectLost(time.Minute, 0, 0, "at first")
+		w.decide(func() { delete(w.files[1], blobs[0].ID.Key); w.entriesError = volume.ErrUnavailable })
+		w.pass(time.Minute)
+		w.change(func() { w.entriesError = nil })
+		w.expectLost(3*time.Second, 1, 1, "once the volumes can be listed")
 	})
 }
 
