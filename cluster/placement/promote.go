@@ -33,7 +33,7 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 	}
 	var abandoned []volume.NodeID
 	for _, h := range e.InSync {
-		// An unsure volume has a node to promote only if no node has reported a copy in sync, though that holder may be up.
+		// The holders of an unsure volume may be up. But none has a copy in sync, or nodeToPromote would have refused.
 		if p.isAlive(h) && !vol.isBad(h) && !e.Unsure {
 			return refuse(volume.ErrBadRequest, "node %s is up and has a copy in sync, with every acknowledged write", h.Node)
 		}
