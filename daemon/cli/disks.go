@@ -43,12 +43,13 @@ func newWorkCommand() *cobra.Command {
 			}
 			_ = os.WriteFile("/proc/self/comm", []byte("weedd-disk"), 0) // ps would show "exe"
 			var logging *logControl
-			var floor []byte
-			defer func() { runtime.KeepAlive(floor) }()
 			return supervisor.Work(args[0], supervisor.WorkOptions{
 				Prepare: func(cfg config.Config, o *daemon.Options) {
-					floor = shareMemory(env, o.Memory, cfg.Has(cluster.RoleMaster))
-					go trimMemory(cmd.Context())
+					floor := shareMemory(env, o.Memory, cfg.Has(cluster.RoleMaster))
+					go func() {
+						trimMemory(cmd.Context())
+						runtime.KeepAlive(floor)
+					}()
 					addThreads(env)
 					o.Log, logging = newLog(cmd.ErrOrStderr(), cfg.Log)
 					o.Log, o.Version = o.Log.With("disk", args[0]), buildVersion(env).Version

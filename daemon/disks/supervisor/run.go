@@ -32,13 +32,13 @@ func (w *work) start(o order) *run {
 		Ready: w.noteNode, Failing: func(err error) { w.ended <- err },
 		SocketDir: filepath.Join(daemon.RuntimeDir(), "nodes"),
 	}
-	w.Prepare(*o.Config, &options)
 	go func() { w.ended <- r.serve(o, options) }()
 	return r
 }
 
 func (r *run) serve(o order, options daemon.Options) error {
 	w := r.work
+	w.Prepare(*o.Config, &options)
 	if err := diskset.AdmitRescued(vfs.OS{}, o.Config.Data); err != nil {
 		return err
 	}
@@ -86,8 +86,10 @@ func (r *run) follow(o order) {
 		r.stages.put(ending)
 	case o.Reloads != r.last.Reloads || !reflect.DeepEqual(o.Config, r.last.Config):
 		r.last = o
-		r.work.Reloaded(*o.Config)
-		r.work.reload.put(func() config.Config { return *o.Config })
+		r.work.reload.put(func() config.Config {
+			r.work.Reloaded(*o.Config)
+			return *o.Config
+		})
 	}
 }
 

@@ -23,9 +23,9 @@ const WorkCommand = "work-on-disk"
 
 // WorkOptions are what the surrounding program passes to Work.
 type WorkOptions struct {
-	// Prepare is called once, before the node is opened. It completes the options.
+	// Prepare is called once, before the node is opened. It completes the options. Reports go on meanwhile.
 	Prepare func(config.Config, *daemon.Options)
-	// Reloaded is called with each later configuration.
+	// Reloaded is called with each later configuration that the node takes.
 	Reloaded func(config.Config)
 }
 
