@@ -13,6 +13,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/tests/warnings"
+	"weedd/volume"
 	"weedd/volume/base/testkit"
 )
 
@@ -51,9 +52,10 @@ func (h diskHost) masterDisks() (paths []string) {
 	return paths
 }
 
-func (l *ledger) wantNoFailure(during string) {
+func (l *ledger) wantNoFailure(during string, excused ...error) {
 	l.t.Helper()
 	failures, slowest := l.interval()
+	failures = slices.DeleteFunc(failures, func(err error) bool { return volume.IsAny(err, excused...) })
 	l.t.Logf("%s: the slowest request took %v", during, slowest)
 	if len(failures) > 0 {
 		l.t.Errorf("%s: %d requests failed, first: %v", during, len(failures), failures[0])
@@ -162,7 +164,7 @@ func converting(t *testing.T, binary string) {
 	h.awaitState(h.disk(1), cluster.DiskMissing)
 	l.await(100)
 	l.verify()
-	l.wantNoFailure("without a disk")
+	l.wantNoFailure("without a disk", errBrokenOff)
 	files.Verify(h.endpoint())
 }
 

@@ -122,7 +122,7 @@ func growing(t *testing.T, binary string) {
 	}
 	h.weedd("disk", "replace", seat)
 	wantThreeMasters()
-	l.wantNoFailure("changing disks")
+	l.wantNoFailure("changing disks", errBrokenOff)
 
 	h.stop()
 	l.await(50)
@@ -138,6 +138,6 @@ func growing(t *testing.T, binary string) {
 	h.kill()
 	l.await(100)
 	l.verify()
-	l.wantNoFailure("without the first host")
+	l.wantNoFailure("without the first host", errBrokenOff)
 	testkit.StartLoad(t, testkit.LoadOptions{Existing: files}).Verify(second.endpoint())
 }

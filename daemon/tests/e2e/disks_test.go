@@ -12,7 +12,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -198,6 +197,7 @@ func (l *ledger) readAny(ctx context.Context) error {
 	return l.read(ctx, stored[rand.IntN(len(stored))])
 }
 
+// errBrokenOff is excused after the loss of a node, which may have been sending the object (limit 20).
 var errBrokenOff = errors.New("its download has broken off")
 
 func (l *ledger) read(ctx context.Context, number int) error {
@@ -260,10 +260,7 @@ func severalDisks(t *testing.T, binary string) {
 	mkdir(t, h.disk(2)) // as a mount point without its disk
 	h.awaitState(h.disk(2), cluster.DiskMissing)
 	l.await(100)
-	isOther := func(err error) bool { return !errors.Is(err, errBrokenOff) } // limit 20: the lost disk's node may have been sending it
-	if failures, _ := l.interval(); slices.ContainsFunc(failures, isOther) {
-		t.Errorf("requests failed: %v", failures)
-	}
+	l.wantNoFailure("without a disk", errBrokenOff)
 	if names, _ := os.ReadDir(h.disk(2)); len(names) > 0 {
 		t.Fatalf("the empty mount point was written to: %v", names)
 	}

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -114,11 +113,7 @@ func (h diskHost) losePair(l *ledger, which string, paths ...string) {
 		h.weedd("disk", "replace", path)
 	}
 	h.awaitTwoToSpare()
-	failures, _ := l.interval()
-	failures = slices.DeleteFunc(failures, func(err error) bool { return errors.Is(err, errBrokenOff) }) // limit 20
-	if len(failures) > 0 {
-		h.t.Errorf("without %s: %v", which, failures)
-	}
+	l.wantNoFailure("without "+which, errBrokenOff)
 }
 
 // rot flips a byte in the shard that a disk has of a volume.

@@ -29,7 +29,7 @@ func upgradingDisks(t *testing.T, binary string) {
 		h.awaitState(h.disk(i+1), cluster.DiskMissing)
 		h.weedd("disk", "replace", h.disk(i+1))
 		h.awaitWhole()
-		l.wantNoFailure("replacing a disk")
+		l.wantNoFailure("replacing a disk", errBrokenOff)
 		if oldest := must(view(t.Context(), h.node))(t).Oldest; oldest.Protocol == 0 || oldest.Protocol > release.Protocol {
 			t.Fatalf("nothing new was used, but the oldest release is %s", oldest)
 		}
