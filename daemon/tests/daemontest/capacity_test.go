@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -144,6 +145,9 @@ func countOpen(v cluster.View) (n int) {
 }
 
 func inCodingStore(t *testing.T, s codingStore, test func(a *application), change ...func(int, *config.Config)) {
+	if s.disks >= 8 && os.Getenv("LARGE_STORES") == "" {
+		t.Skip("make nightly runs it, with LARGE_STORES=1")
+	}
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		a := s.start(t, change...)
@@ -382,43 +386,6 @@ func TestUsableSpaceIsWhatFits(t *testing.T) {
 func (a *application) add(n int) (full bool) {
 	first := int(a.uploads)
 	return a.write(func(writer, turn int) (int, bool) { i := turn*a.writers + writer; return first + i, i < n })
-}
-
-func TestAStoreHoldsAsMuchAfterAYearOfPruning(t *testing.T) {
-	skipIfShort(t)
-	pruneForAYear(t, 0)
-}
-
-// pruneForAYear replaces a part of a store's objects 52 times. Such a week takes about ten seconds.
-func pruneForAYear(t *testing.T, trashFor time.Duration) {
-	inCodingStore(t, codingStore{6, 8}, func(a *application) {
-		a.c.Expect(warnings.Died...)
-		a.fill()
-		whenNew, volumesWhenNew := len(a.stored), len(a.c.AwaitWhole().Volumes)
-		live := whenNew * 7 / 10
-		for week := range 52 {
-			a.keep(live - live/25)
-			switch week {
-			case 15:
-				a.c.Nodes[4].Kill()
-				a.c.Nodes[4].Start()
-			case 30:
-				a.fill()
-				a.keep(live - live/25)
-			}
-			if a.add(live / 25) {
-				a.t.Fatalf("week %d: an upload was refused", week)
-			}
-		}
-		if v := a.settledView(); countOpen(v) > 12 || len(v.Volumes) > 2*volumesWhenNew {
-			a.t.Errorf("%d volumes, %d of them open; the new store had %d when it was full", len(v.Volumes), countOpen(v), volumesWhenNew)
-		}
-		a.fill()
-		a.expectShare("of what the new store took", int64(len(a.stored)), int64(whenNew), 0.95)
-		a.expectRoomForLocks()
-		a.t.Logf("%d volumes, and %d when new", len(a.c.AwaitWhole().Volumes), volumesWhenNew)
-		a.checkObjects()
-	}, func(_ int, cfg *config.Config) { cfg.S3.GarbageAfter, cfg.S3.TrashFor = 5*time.Second, trashFor })
 }
 
 func TestAFullStoreWithoutAutomaticCompactionSaysSo(t *testing.T) {

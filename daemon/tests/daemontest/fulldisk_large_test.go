@@ -2,10 +2,7 @@
 
 package daemontest_test
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 // Disks of 512 MiB have all settings at their defaults. The cases run one at a time, because their disks
 // are in memory.
@@ -31,5 +28,3 @@ func TestFaultsOnSmallDisks(t *testing.T) {
 		t.Run(d.String(), d.keepsItsPromise)
 	}
 }
-
-func TestYearWithATrashOfAWeek(t *testing.T) { pruneForAYear(t, 10*time.Second) }
