@@ -10,7 +10,6 @@ FAULTTIME   ?= 30s
 SOAKTIME    ?= 10m
 ARCHES      ?= amd64 arm64
 FORMATS     ?= deb rpm
-SYSTEMS     ?= darwin/arm64 freebsd/amd64 linux/arm
 BUILDER     ?= docker
 GOARCH      ?= $(shell $(GO) env GOARCH)
 STATICCHECK  = honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -62,7 +61,7 @@ test test-long race: export GOGC = 400
 test: ## every package's own tests, and a cluster test for each promise of PROMISES.md
 	$(GO) test -short -p $(TESTERS) -timeout 10m $(CLUSTERS) ./...
 
-test-long: ## the tests that make test shortens or leaves out: the other clusters, and the long seeded runs
+test-long: ## the tests that make test shortens or leaves out: the other clusters, and the long seeded runs; LARGE_STORES=1 adds those with eight disks
 	$(GO) test -p $(TESTERS) -timeout 30m $(CLUSTERS) $(call packages_with,testing\.Short|pgregory.net/rapid)
 
 # The detector gets one processor for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
@@ -83,8 +82,8 @@ check: build ## gofmt, vet, staticcheck, build, the released Go API, generated f
 		cmp $$dir/$$file $$file || { echo 'the code of .proto files is out of date: make generate' >&2; exit 1; }; done
 
 # Unoptimized code compiles sooner, and is never run.
-portable: ## vet the program and its tests for SYSTEMS (macOS, FreeBSD and 32-bit ARM)
-	@set -e; for system in $(SYSTEMS); do echo "go vet for $$system"; \
+portable: ## vet the program and its tests for macOS, FreeBSD and 32-bit ARM
+	@set -e; for system in darwin/arm64 freebsd/amd64 linux/arm; do echo "go vet for $$system"; \
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) vet -gcflags='all=-N -l -dwarf=false' ./...; done
 
 ci: ## all that must pass before a change goes in; installs what it needs, and checks most as root
@@ -150,10 +149,10 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 
 # What runs in parallel measures nothing. But with more tests at once, two processors may leave a process waiting for so
 # long that its disk counts as hanging.
-e2e: ## test the built program: three processes, kill -9, all of Go's source as input
+e2e: ## test the built program: three processes, kill -9, all of Go's source as input; E2E_FLAGS=-short leaves out older releases than the last, and the build for other systems
 	$(GO) test -tags e2e ./daemon/tests/bench/ ./volume/base/vfs/harddisk/
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
-	$(GO) test -tags e2e -timeout $(E2ETIME) -count 1 -parallel 6 -run TestE2E ./daemon/tests/e2e/
+	$(GO) test -tags e2e -timeout $(E2ETIME) $(E2E_FLAGS) -count 1 -parallel 6 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
 	$(GO) test -tags e2e -count 1 -run TestE2E ./daemon/tests/daemontest/
 	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/
@@ -180,8 +179,8 @@ moving: ## follow MOVING.md from weedd, E2E_MINIO, E2E_GARAGE and WEED, under a 
 	$(GO) test -tags e2e -v -timeout 1h -count 1 -run 'TestMoving/($(SOURCES))' \
 		-exec "unshare --net $(if $(filter 0,$(shell id -u)),,--map-root-user) sh -c 'ip link set lo up && exec \"\$$@\"' sh" ./daemon/tests/e2e/
 
-drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
-	$(GO) test -tags e2e -count 1 -timeout 45m ./daemon/tests/drill
+drill: ## whole daemons in fake time: seeded stories of clients, operators and faults; DRILL_FLAGS='-drill.seeds 20' runs fewer
+	$(GO) test -tags e2e -count 1 -timeout 45m ./daemon/tests/drill $(DRILL_FLAGS)
 
 year: ## restic backs up and prunes on a host with small disks in memory; E2E_WEEKS (52), E2E_DISKS (6), E2E_DISK_MIB (768)
 	$(GO) test -tags e2e -v -timeout 0 -count 1 -run TestYear ./daemon/tests/e2e/

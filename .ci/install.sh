@@ -206,20 +206,22 @@ install_podman() {
     echo "aardvark-dns could not be fetched" >&2
 }
 
-install_for_ci() {
-  install_tools
+install_for_tests() {
   install_watchers
   install_proxy haproxy
   install_proxy nginx
   install_proxy caddy
-  install_go
   install_seaweedfs
   install_s3_clients
   install_podman
   install_python_linters
   install_actionlint
   install_ansible
+}
 
+install_for_build() {
+  install_tools
+  install_go
   step "$(go version), $(nproc) cores"
   go mod download
   go mod verify

@@ -18,7 +18,7 @@ import (
 // checkIdentity fails if a host is taken for another one, or is not recognized.
 const checkIdentity = "identity"
 
-// fixedSeeds is how many seeds CI runs. Their stories stay as they were measured.
+// fixedSeeds is how many seeds make drill runs. Their stories stay as they were measured.
 const fixedSeeds = 60
 
 // addAddresses moves addresses in a third of the further seeds, half of them with names.

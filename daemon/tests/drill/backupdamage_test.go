@@ -23,7 +23,7 @@ import (
 
 // This file damages backups, and holds the status to what a restore finds.
 
-// addBackupDamage ends a sixth of the stories beyond those of CI with damage to their backups.
+// addBackupDamage ends a sixth of the stories beyond the fixed seeds with damage to their backups.
 func addBackupDamage(seed uint64, s story) story {
 	if r := rand.New(rand.NewPCG(seed, 6701)); seed > fixedSeeds && r.IntN(6) == 0 {
 		s.steps = append(s.steps, step{verb: "damage-backup", after: 3 * time.Second, host: 1, pick: r.IntN(1000)})

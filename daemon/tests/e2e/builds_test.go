@@ -21,6 +21,7 @@ import (
 
 // portableBuild runs the twins that macOS and FreeBSD get in place of Linux's calls.
 func portableBuild(t *testing.T, _ string) {
+	skipBuildIfShort(t)
 	binary := filepath.Join(t.TempDir(), "weedd")
 	mustRun(t, "go", "build", "-tags", "portable", "-o", binary, "weedd/daemon/weedd")
 	if code, _, said := tool(t, "env", "WEEDD_S3_ACCESS_KEY=admin", "WEEDD_S3_SECRET_KEY=a-secret-for-this-test", binary, "server", "--address", newNetwork()+"1:9000", t.TempDir(), t.TempDir(), t.TempDir()); code != 2 || !strings.Contains(said, "needs Linux") {

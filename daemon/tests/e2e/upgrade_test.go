@@ -31,6 +31,9 @@ import (
 // yields to the daemons of other tests.
 func buildRelease(t *testing.T, release, binary string) string {
 	t.Helper()
+	if releases := cluster.EarlierReleases(); release != releases[len(releases)-1].Name {
+		skipBuildIfShort(t)
+	}
 	program := binary + "-" + release
 	if exists(program) {
 		return program
@@ -43,6 +46,13 @@ func buildRelease(t *testing.T, release, binary string) string {
 		t.Fatalf("build %s: %v\n%s", release, err, out)
 	}
 	return program
+}
+
+func skipBuildIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("it compiles another program, which takes minutes; make nightly runs it")
+	}
 }
 
 // newConnections returns a client that uses each connection only once. A release that stops
