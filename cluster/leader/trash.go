@@ -138,12 +138,11 @@ func (t *term) excessTrash(adv *adviser, space cluster.ViewSpace, stuck []cluste
 	switch {
 	case mayNodeReturn(adv, now.Sub(t.began)):
 	case v.Repair.Copies > 0:
-		shortfall := placement.RepairShortfall(adv.observed)
-		lacking = shortfall - onDisks(s3.Garbage+c.GarbageBytes)
+		lacking = placement.RepairShortfall(adv.observed) - onDisks(s3.Garbage+c.GarbageBytes)
 		// Only whole volumes are compacted, so the garbage may suffice in sum, and yet free too little to go on.
 		step := s3.Disk / trashStepDivisor
 		isMakingRoom := t.compactions.isBusy() || t.roomMaker.hasLatelyRun(now) || onDisks(c.GarbageBytes) >= step/2
-		if shortfall > 0 && slices.ContainsFunc(stuck, lacksPlace) && !isMakingRoom {
+		if slices.ContainsFunc(stuck, lacksPlace) && !isMakingRoom && placement.RepairMayLackRoom(adv.observed) {
 			lacking = max(lacking, step)
 		}
 	case knowsAllDisks(v): // free space rises only with compaction, so all garbage counts as free

@@ -46,8 +46,14 @@ func NotRebuilt(v View, nodes ...volume.NodeID) int64 {
 }
 
 // RepairShortfall returns how many bytes of room the rebuilds lack, once the nodes that are down count as lost.
-func RepairShortfall(v View) int64 {
-	var down loss
+func RepairShortfall(v View) int64 { return repairShortfall(v, loss{}) }
+
+// RepairMayLackRoom reports whether room may be what the rebuilds wait for. That can be so without a shortfall: a
+// rebuild leaves room for two volumes of its own size, even on a disk that has only small shards.
+func RepairMayLackRoom(v View) bool { return repairShortfall(v, loss{leavesOwnSize: true}) > 0 }
+
+// repairShortfall adds the nodes that are down to a loss without nodes.
+func repairShortfall(v View, down loss) int64 {
 	var overdrawn int64 // by the rebuilds that have begun
 	for _, s := range newPlanner(v, Settings{}).all {
 		if !s.Alive {
@@ -64,6 +70,8 @@ func RepairShortfall(v View) int64 {
 type loss struct {
 	nodes []volume.NodeID
 	dir   string
+
+	leavesOwnSize bool // each rebuild leaves the most room for uploads that fitsRebuild may demand
 }
 
 func (l loss) hits(node volume.NodeID) bool { return slices.Contains(l.nodes, node) }
@@ -92,7 +100,11 @@ func shortfall(v View, l loss) (withoutRoom, withoutNode int64) {
 			continue
 		}
 		holderNodes := slices.DeleteFunc(volume.NodesOf(slices.Concat(e.InSync, e.Joining)), l.hits)
-		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, e), minimalUploads) }
+		uploads := int64(minimalUploads)
+		if l.leavesOwnSize {
+			uploads = max(uploads, vol.size())
+		}
+		room := func(s *candidate) int64 { return s.roomFor(p.diskTypeOf(s, e), uploads) }
 		for _, h := range lostCopies {
 			if e.Coding == nil && len(holderNodes) >= e.Copies() { // it has enough copies
 				break

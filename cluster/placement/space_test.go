@@ -91,6 +91,24 @@ func TestOnlyALastCopyMayFillADiskAndNoneTakesItsReserve(t *testing.T) {
 	}
 }
 
+// The trash gives way to a rebuild only if that may lack room.
+func TestARebuildThatWaitsForRoomIsKnownToLackIt(t *testing.T) {
+	t.Parallel()
+	for free := uint64(0); free < 200; free++ {
+		v := host(500, 0, free)
+		store(&v, 2, "ab", 0)
+		waits := len(rebuilt(v, placement.Settings{})) == 0
+		if got := placement.RepairMayLackRoom(v); got != waits {
+			t.Fatalf("with %d GiB free, the rebuild waits: %t, and may lack room: %t", free, waits, got)
+		}
+	}
+	v := host(500, 0)
+	store(&v, 2, "ab", 0)
+	if placement.RepairMayLackRoom(v) {
+		t.Error("a rebuild that lacks a disk lacks room")
+	}
+}
+
 func TestWhatTheLossOfADiskWouldLeaveWithoutRoom(t *testing.T) {
 	t.Parallel()
 	twice := func(p volume.Placement, holders string, free ...uint64) placement.View {
