@@ -92,9 +92,10 @@ func diskFaults(t *testing.T, binary string) {
 	}
 	h.wantRefusal(h.disk(4) + " ")
 	h.insertBlank(h.disk(4))
+	// A first write through two loop devices may take so long that its disk counts as hanging for a moment.
+	h.logs.Expect(slices.Concat(warnings.HostDiskLost, warnings.RaftDiskHangs)...)
 	h.startWhole()
 	h.load = newLedger(t, h.sdk())
-	h.logs.Expect(slices.Concat(warnings.HostDiskLost, warnings.RaftDiskHangs)...)
 
 	isAll := os.Getenv("E2E_ALL_DISK_FAULTS") != ""
 	judge := func(what string) {
