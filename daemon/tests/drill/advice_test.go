@@ -308,7 +308,7 @@ func (a advice) follow() bool {
 		return true
 	case says("give up the drain") && a.undoDrains(a.healthyDrains()):
 		return true
-	case says("add a volume server"), says("add a disk or a volume server"):
+	case says("add a volume server"), says("add a disk or a volume server"), says("add a host where that replication needs one"):
 		if a.startForgotten() || a.stood < 2*hesitation {
 			return false
 		}
