@@ -149,7 +149,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 
 # What runs in parallel measures nothing. But with more tests at once, two processors may leave a process waiting for so
 # long that its disk counts as hanging.
-e2e: ## test the built program: three processes, kill -9, all of Go's source as input; E2E_FLAGS=-short leaves out older releases than the last, and the build for other systems
+e2e: ## test the built program: three processes, kill -9, all of Go's source as input; E2E_FLAGS=-short tries only the last release, and skips the build for other systems
 	$(GO) test -tags e2e ./daemon/tests/bench/ ./volume/base/vfs/harddisk/
 	$(GO) test -tags e2e -count 1 ./daemon/tests/scale/
 	$(GO) test -tags e2e -timeout $(E2ETIME) $(E2E_FLAGS) -count 1 -parallel 6 -run TestE2E ./daemon/tests/e2e/
